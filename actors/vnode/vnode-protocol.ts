@@ -11,7 +11,6 @@ import type { Siblings } from '../../model/versions/siblings.ts'
 import type { VersionVector } from '../../model/versions/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
-import type { BucketChoice } from '../ring/key-classes.ts'
 import type { RepairMessage, RepairReply } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import type { FloorMessage, FloorReply, RestoreMessage, SweepMessage } from './deletes/floor-protocol.ts'
@@ -19,7 +18,7 @@ import type { TreeMessage, TreeReply } from './repair/merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './repair/owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import type { ParcelPair, PartitionRoot } from './moves/parcel.ts'
-import type { StrayMessage, StrayReply } from './moves/stray-protocol.ts'
+import type { ListStrays, ReadStrays, StrayMessage, StrayReply } from './moves/stray-protocol.ts'
 import type { VoteMessage, VoteReply } from './writes/vote-protocol.ts'
 import type { WriteCondition } from './writes/write-condition.ts'
 
@@ -38,6 +37,8 @@ export type VnodeMessage =
   | SweepMessage
   | IntakeMessage
   | StrayMessage
+  | ListStrays
+  | ReadStrays
   | PeekMessage
   | RestoreMessage
   | OwedMessage
@@ -138,9 +139,7 @@ export type VnodeMessage =
       readonly pairsMax: number
       /** Whether to leave out the siblings. */
       readonly keysOnly: boolean
-      /** Limits the page to these buckets. Only for a vnode of the same host: earlier releases ignore it. */
-      readonly buckets?: BucketChoice | undefined
-      /** Instead of `buckets`: the key before which the scan ends. Hosts before wire version 18 ignore it. */
+      /** The key before which the scan ends. Hosts before wire version 18 ignore it. */
       readonly end?: Key | undefined
       /** Set by a transfer: the page is wanted as a parcel. Earlier releases ignore this, and reply with `pairs`. */
       readonly framed?: ParcelWanted | undefined

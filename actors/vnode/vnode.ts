@@ -21,7 +21,8 @@ import type { PeekMessage } from './peek-protocol.ts'
 import type { ReplicaReader } from './shared/replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
 import type { VnodeContext, VnodeResources } from './shared/store-resources.ts'
-import type { StrayMessage } from './moves/stray-protocol.ts'
+import { listStrays, readStrays } from './moves/stray-pages.ts'
+import type { ListStrays, ReadStrays, StrayMessage } from './moves/stray-protocol.ts'
 import { VnodeFloors } from './deletes/vnode-floor.ts'
 import { VnodeSweeper } from './deletes/vnode-sweeper.ts'
 import { VnodeHints } from './repair/vnode-hints.ts'
@@ -45,6 +46,8 @@ type Background =
   | SweepMessage
   | IntakeMessage
   | StrayMessage
+  | ListStrays
+  | ReadStrays
   | RestoreMessage
   | OwedMessage
   | ExpiryMessage
@@ -200,8 +203,14 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'failed':
     case 'take':
       return state.intake.receive(message, context)
+    case 'list-strays':
+      return listStrays(state, message, context)
+    case 'read-strays':
+      return readStrays(state, message, context)
     case 'begin-eviction':
+      return state.strays.receive(message, context)
     case 'forget-strays':
+      if (context.postpone('strays', message) || state.bulk.holds(message, context)) return
       return state.strays.receive(message, context)
     case 'open-restore':
     case 'close-restore':

@@ -8,14 +8,11 @@ import type { Resolver, VnodeMessage, VnodeReply } from '../../vnode/vnode-proto
 
 export type DeliveryContext = Pick<Context, 'now' | 'random' | 'send' | 'replyRef' | 'correlation'>
 
-export interface Addressed {
+/** A record that one or more hosts must store. */
+export interface Delivery {
   readonly partition: number
   /** Hosts that must acknowledge it. An entry becomes undefined once that host has done so. */
   readonly left: (HostView | undefined)[]
-}
-
-/** A record that one or more hosts must store. */
-export interface Delivery extends Addressed {
   readonly key: Key
   readonly siblings: Uint8Array
   /** Identifies the record to the vnode that keeps it. */
@@ -31,7 +28,6 @@ export interface DeliveryTerms<D> {
   readonly inFlightMax: number
   /** An upper limit. Below it, the receiver's budget sets the pace. */
   readonly bytesPerSecond: number
-  bytesOf(delivery: D): number
   /** Sends a record to one of its hosts. The reply must have this correlation id. */
   send(delivery: D, host: HostView, correlation: number, context: DeliveryContext): void
 }
@@ -59,7 +55,6 @@ export function toVnodes(work: string): DeliveryTerms<VnodeDelivery> {
   return {
     inFlightMax: limits.handoffInFlightMax,
     bytesPerSecond: limits.handoffBytesPerSecond,
-    bytesOf: ({ siblings }) => siblings.length,
     send({ partition, key, siblings, resolver }, host, correlation, context) {
       const replyTo = context.replyRef<VnodeReply>(correlation)
       const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
@@ -72,7 +67,7 @@ export function toVnodes(work: string): DeliveryTerms<VnodeDelivery> {
  * The records that a worker hands to other hosts, waiting and in flight. Limits their number and pace, and pauses when a
  * receiver is overloaded. A delivery is complete only when all of its hosts have flushed the record.
  */
-export class Deliveries<D extends Addressed> {
+export class Deliveries<D extends Delivery> {
   readonly figures = { delivered: 0, bytes: 0, failed: 0 }
   readonly #terms: DeliveryTerms<D>
   readonly #waiting: Attempt<D>[] = []
@@ -197,7 +192,7 @@ export class Deliveries<D extends Addressed> {
     for (const [slot, host] of delivery.left.entries()) {
       if (host === undefined) continue
       this.#terms.send(delivery, host, id * hostsMax + slot, context)
-      const bytes = this.#terms.bytesOf(delivery)
+      const bytes = delivery.siblings.length
       this.figures.bytes += bytes
       const restMs = (bytes * 1_000) / this.#terms.bytesPerSecond
       this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs - burstMs) + restMs

@@ -63,7 +63,7 @@ export function workerBehaviour<S extends WorkerState, M extends Message>(
   const { begin, figures, takeCluster, takeWork, receive, look, ...rest } = worker
   const renew = (state: S, context: WorkerContext<M>): void => {
     renewLease(state.args, figures(state), 0, context)
-    describeCluster(0, context)
+    describeCluster(context)
     context.after(workRenewMs, { kind: 'renew-lease' })
   }
   return {
@@ -105,8 +105,8 @@ export function workerBehaviour<S extends WorkerState, M extends Message>(
 }
 
 /** Asks the ring keeper for the ring and the bucket properties. */
-export function describeCluster<M extends Message>(correlation: number, context: WorkerContext<M>): void {
-  const replyTo = context.replyRef<RingKeeperReply>(correlation)
+function describeCluster<M extends Message>(context: WorkerContext<M>): void {
+  const replyTo = context.replyRef<RingKeeperReply>(0)
   context.signal(ringKeeperOf(context.thread), { kind: 'describe-cluster', replyTo })
 }
 

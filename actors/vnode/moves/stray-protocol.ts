@@ -24,6 +24,24 @@ export type StrayMessage =
       readonly replyTo: Ref<StrayReply | Settlement>
     }
 
+export type ForgetStrays = Extract<StrayMessage, { kind: 'forget-strays' }>
+
+/** From the stray agent of the same host: lists the next records of these buckets, in key order. The reply is `strays`. */
+export interface ListStrays {
+  readonly kind: 'list-strays'
+  readonly buckets: BucketChoice
+  readonly after: Key | undefined
+  readonly pairsMax: number
+  readonly replyTo: Ref<StrayReply | Settlement>
+}
+
+/** From the stray agent of the same host: reads records that an owner lacks. The reply is `strays-read`. */
+export interface ReadStrays {
+  readonly kind: 'read-strays'
+  readonly keys: readonly Key[]
+  readonly replyTo: Ref<StrayReply | Settlement>
+}
+
 /** A user's record, as it was read here. */
 export interface Stray {
   readonly key: Key
@@ -32,6 +50,15 @@ export interface Stray {
 
 /** Replies of a vnode about strays, handled by the stray agent. */
 export type StrayReply =
+  /** `next` is undefined at the end. `corrupt` counts the damaged records, which are not listed. */
+  | { readonly kind: 'strays'; readonly strays: readonly Stray[]; readonly next: Key | undefined; readonly corrupt: number }
+  | {
+      readonly kind: 'strays-read'
+      /** Without the records that are missing or damaged. */
+      readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[]
+      /** How many of the keys were read. Large records end the reply early. */
+      readonly read: number
+    }
   /** `token` is valid until the vnode receives a message that only an owner should get. */
   | { readonly kind: 'eviction'; readonly partition: number; readonly token: string }
   | {

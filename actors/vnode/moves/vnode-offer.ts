@@ -3,6 +3,7 @@ import { digestOf, outlineOf, type SiblingsOutline } from '../../../model/versio
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import type { BulkWrites } from '../writes/bulk-writes.ts'
 import { damagedParcel, decodeParcel } from './parcel.ts'
+import { pageReader } from './stray-pages.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeHints } from '../repair/vnode-hints.ts'
@@ -32,9 +33,10 @@ export function takeOffer({ partition, floors, records, hints, owed, bulk }: Off
   })
   const commit = (key: Key, before: Uint8Array | undefined, after: Uint8Array, outline?: SiblingsOutline): boolean =>
     records.commit({ key, before, after, outline, origin: 'copied', durability: 'flushed' }, writes.expect(), context)
+  const reader = offer.work === 'strays' ? pageReader(store, partition, pairs) : store
   let hasWritten = false
   const outcomes = pairs.map(({ key, siblings, digest }): OfferOutcome => {
-    const before = store.read(partition, key, true)
+    const before = reader.read(partition, key, true)
     if (hints.withHints(key, before, context) !== before) return 'other'
     if (before !== undefined) {
       if (digestOf(before) !== (digest ?? digestOf(siblings))) return 'other'

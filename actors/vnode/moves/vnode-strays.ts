@@ -5,12 +5,13 @@ import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { contextOfBytes, digestOf } from '../../../model/versions/siblings-codec.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
-import { readIfSound } from '../../../storage/record-store.ts'
+import { readIfSound, type RecordReader } from '../../../storage/record-store.ts'
 import { encodeFloor, floorsEnd, floorsStart } from '../../ring/floor-codec.ts'
 import { allBuckets, type BucketChoice, isChosen } from '../../ring/key-classes.ts'
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import type { Settlement } from '../deletes/floor-protocol.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
+import { pageReader } from './stray-pages.ts'
 import type { Stray, StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeSweeper } from '../deletes/vnode-sweeper.ts'
@@ -92,7 +93,7 @@ export class VnodeStrays {
 
   receive(message: StrayMessage, context: VnodeContext): void {
     if (message.kind === 'begin-eviction') this.#begin(message.buckets, message.replyTo, context)
-    else if (!context.postpone('strays', message)) this.#forget(message.token, message.strays, message.replyTo, context)
+    else this.#forget(message.token, message.strays, message.replyTo, context)
   }
 
   #begin(buckets: BucketChoice, replyTo: StrayRef, context: VnodeContext): void {
@@ -148,13 +149,14 @@ export class VnodeStrays {
       context.send(replyTo, { kind: 'strays-forgotten', partition: this.#partition, erased, kept: strays.length - erased })
     }
     const writes = new SettledWrites(this.#partition, context, onSettled)
-    for (const stray of strays) if (this.#erase(stray, writes, context)) erased++
+    const reader = pageReader(context.resources.store, this.#partition, strays)
+    for (const stray of strays) if (this.#erase(stray, reader, writes, context)) erased++
     writes.close()
   }
 
-  #erase({ key, digest }: Stray, writes: SettledWrites, context: VnodeContext): boolean {
-    const { store, dots } = context.resources
-    const record = key > systemKeysEnd ? readIfSound(store, this.#partition, key) : undefined
+  #erase({ key, digest }: Stray, reader: Pick<RecordReader, 'read'>, writes: SettledWrites, context: VnodeContext): boolean {
+    const { dots } = context.resources
+    const record = key > systemKeysEnd ? readIfSound(reader, this.#partition, key) : undefined
     if (record === undefined || digestOf(record) !== digest) return false
     // The record must still be sent to another datacenter from here.
     if (this.#owed.isOwed(key, context)) return false

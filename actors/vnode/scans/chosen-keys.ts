@@ -36,12 +36,13 @@ export function scanChosen(
   partition: number,
   after: Key,
   pairsMax: number,
-  choice: BucketChoice
+  choice: BucketChoice,
+  bytesMax?: number
 ): StorePage {
   const first = firstChosen(store, partition, after, choice)
   if (first === undefined) return { pairs: [], corrupt: [], next: undefined }
   const start = bucketOf(first) as Key
-  const { pairs, corrupt, next } = store.scan(partition, start > after ? start : after, pairsMax)
+  const { pairs, corrupt, next } = store.scan(partition, start > after ? start : after, pairsMax, undefined, bytesMax)
   const isWanted = (key: Key): boolean => isChosen(choice, bucketOf(key))
   return { pairs: pairs.filter(({ key }) => isWanted(key)), corrupt: corrupt.filter(isWanted), next }
 }

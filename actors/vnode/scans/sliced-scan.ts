@@ -12,7 +12,7 @@ type WholeScan = Pick<BulkScan, 'end'>
 /** The part of a partition that a scan reads in one turn. The members are those of `RecordStore.scan`. */
 export type Slice = { readonly partition: number; readonly after: Key | undefined; readonly pairsMax: number } & (
   | { readonly end?: Key | undefined; readonly bytesMax?: number; readonly buckets?: undefined; readonly whole?: WholeScan }
-  | { readonly buckets: BucketChoice }
+  | { readonly buckets: BucketChoice; readonly bytesMax?: number }
 )
 
 export type ScanContext<M extends Message> = Pick<Context<M, StoreResources>, 'resources' | 'hold' | 'postpone' | 'background'>
@@ -42,11 +42,11 @@ export function scanSlice<M extends Message>(
   if (work !== undefined && context.postpone(work, message)) return undefined
   return slice.buckets === undefined
     ? store.scan(partition, after, pairsMax, slice.end, slice.bytesMax)
-    : scanChosen(store, partition, after ?? systemKeysEnd, pairsMax, slice.buckets)
+    : scanChosen(store, partition, after ?? systemKeysEnd, pairsMax, slice.buckets, slice.bytesMax)
 }
 
 function bulkOf(slice: Slice): BulkScan {
   if (slice.buckets === undefined) return { end: (slice.whole ?? slice).end, bytesMax: slice.bytesMax }
   const { isListed, names } = slice.buckets
-  return { end: isListed ? (`${names.at(-1) ?? ''}\x01` as Key) : undefined }
+  return { end: isListed ? (`${names.at(-1) ?? ''}\x01` as Key) : undefined, bytesMax: slice.bytesMax }
 }

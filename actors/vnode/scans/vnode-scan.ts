@@ -31,15 +31,14 @@ const countedMax = 256
 /** Limit on the expired keys that a count subtracts. It has to read them in the same turn as the summary. */
 const subtractedMax = 1_024
 
-/** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
+/** Returns one page of the partition in key order, filtered by `below`. */
 export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
   if (message.framed !== undefined) return sendParcel(state, message, message.framed, context)
   if (message.known !== undefined) return sendChanges(state, message, message.known, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
-  const { after = systemKeysEnd, buckets, end, work } = message
-  const limit = buckets === undefined ? { end } : { buckets }
-  const page = scanSlice({ partition: state.partition, after, pairsMax, ...limit }, work, message, context)
+  const { after = systemKeysEnd, end, work } = message
+  const page = scanSlice({ partition: state.partition, after, pairsMax, end }, work, message, context)
   if (page === undefined) return
   if (page.corrupt.length > 0) state.repair.foundAll(page.corrupt, context)
   const pairs: { key: Key; siblings: Uint8Array }[] = []

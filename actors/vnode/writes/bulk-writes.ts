@@ -1,10 +1,11 @@
 import { fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
+import type { ForgetStrays } from '../moves/stray-protocol.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Offer, Replicate } from '../vnode-protocol.ts'
 import { refuse } from './acknowledgement.ts'
 
-type BulkWrite = Replicate | Offer
+type BulkWrite = Replicate | Offer | ForgetStrays
 
 interface Held {
   readonly message: BulkWrite
@@ -23,7 +24,7 @@ const replyMs = 4 * checkMs
 const heldBytesMax = 32 * 1024 * 1024
 
 /**
- * Holds back the writes that no client waits for, while the table lags behind: hints, repairs, restored records, and those of other
+ * Holds back the writes that no client waits for, while the table lags behind: hints, repairs, restores, evictions, and those of other
  * datacenters. Their senders limit how many are in flight, so the table sets the pace, and the rest of the memory table is left to
  * requests. A write that finds no room in time is refused as `overloaded`.
  */
@@ -85,5 +86,6 @@ export class BulkWrites {
 
 /** With the overhead of a message, so that the limit also bounds their number. */
 function sizeOf(message: BulkWrite): number {
+  if (message.kind === 'forget-strays') return message.strays.reduce((sum, { key }) => sum + key.length, 1_024)
   return 1_024 + (message.kind === 'offer' ? message.frame : message.siblings).length
 }

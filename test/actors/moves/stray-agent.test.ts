@@ -18,20 +18,34 @@ class StrayRig extends WorkerRig {
     super(strayAgent, 'clear/h4', 'h4', cluster)
   }
 
-  /** Answers the next `count` scans: the partition is empty. */
+  /** Answers the next `count` listings: the partition is empty. */
   empty(count: number): void {
-    for (let scan = 0; scan < count; scan++) this.page([])
+    for (let scan = 0; scan < count; scan++) this.list([])
   }
 
-  /** Answers a scan with records under these keys. @param next key to continue from, if there are more */
+  /** @param next key to continue from, if there are more */
+  list(keys: readonly Key[], next?: Key): void {
+    const strays = keys.map(key => ({ key, digest: digestOf(record) }))
+    this.reply(this.take('h4', 'list-strays'), { kind: 'strays', strays, next, corrupt: 0 })
+  }
+
+  /** Answers a request for whole records. */
+  read(): void {
+    const request = this.take('h4', 'read-strays')
+    const pairs = request.keys.map(key => ({ key, siblings: record }))
+    this.reply(request, { kind: 'strays-read', pairs, read: pairs.length })
+  }
+
+  /** Lists records, and returns them whole. By default the owners are of a release that takes no offers. */
   page(keys: readonly Key[], next?: Key): void {
-    const pairs = keys.map(key => ({ key, siblings: record }))
-    this.reply(this.take('h4', 'scan'), { kind: 'page', pairs, next })
+    this.list(keys, next)
+    this.read()
   }
 
-  /** Answers that a partition holds a record, and gives the token for evicting it. */
+  /** Answers that the first of three partitions holds a record, and gives the token for evicting it. */
   begin(): void {
-    this.page([key])
+    this.list([key])
+    this.empty(2)
     this.reply(this.take('h4', 'begin-eviction'), { kind: 'eviction', partition: 3, token: 'T' })
   }
 
@@ -40,7 +54,7 @@ class StrayRig extends WorkerRig {
     for (const host of ['h1', 'h2', 'h3']) this.reply(this.take(host, 'replicate'), stored)
   }
 
-  /** The messages in `sent` as text: `h4 scan`. */
+  /** The messages in `sent` as text: `h1 offer`. */
   kinds(): string[] {
     return this.sent.map(({ to, message }) => `${to.slice(0, 2)} ${message.kind}`).sort()
   }
@@ -77,8 +91,6 @@ t.test('stray agent: a stray record → sent to all owners, and erased after the
   const request = rig.take('h4', 'forget-strays')
   fits(t, request, { token: 'T', strays: [{ key, digest: digestOf(record) }] })
   rig.reply(request, forgotten(1))
-  t.same(rig.kinds(), ['h4 scan'], 'it continues with the next partition')
-  rig.empty(2)
   fits(t, rig.ends, [{ again: false, figures: { partitions: 1, records: 1, failed: 0 } }])
   t.same(rig.crashes, [])
 })
@@ -95,8 +107,44 @@ t.test('stray agent: an owner refuses one of two records → that one stays for 
     [other]
   )
   rig.reply(request, forgotten(1))
-  rig.empty(2)
   fits(t, rig.ends, [{ again: true, figures: { records: 1, failed: 1 } }])
+})
+
+t.test(
+  'stray agent: one owner lacks one of two offered records → only that one is read and sent, and both are erased',
+  async t => {
+    const release = { version: '0.7.0+wire.3-21' }
+    const rig = new StrayRig(clusterWith({}, { h1: release, h2: release, h3: release, h4: release }))
+    rig.begin()
+    rig.list([key, other])
+    for (const host of ['h1', 'h2', 'h3'])
+      rig.reply(rig.take(host, 'offer'), { kind: 'offer-taken', outcomes: [host === 'h2' ? 'other' : 'same', 'same'] })
+    fits(t, rig.sent, [{ message: { kind: 'read-strays', keys: [key] } }])
+    rig.read()
+    rig.storeEverywhere()
+    fits(t, rig.sent, [{ message: { kind: 'forget-strays', strays: [{ key: other }, { key }] } }])
+  }
+)
+
+t.test('stray agent: two owners are overloaded → only they are asked again', async t => {
+  const rig = new StrayRig()
+  rig.begin()
+  rig.page([key])
+  rig.reply(rig.take('h1', 'replicate'), stored)
+  rig.reply(rig.take('h2', 'replicate'), { kind: 'failed', fault: fault('overloaded', 'x') })
+  rig.undelivered(rig.take('h3', 'replicate'), 'overloaded')
+  rig.run(200)
+  for (const host of ['h2', 'h3']) rig.reply(rig.take(host, 'replicate'), stored)
+  t.same(rig.kinds(), ['h4 forget-strays'])
+})
+
+t.test('stray agent: nine partitions have strays → four are evicted at once', async t => {
+  const rig = new StrayRig(clusterWith({ partitions: 9, owners: Array.from({ length: 9 }, () => [0, 1, 2]) }))
+  t.equal(rig.sent.length, 4)
+  rig.empty(1)
+  t.equal(rig.sent.length, 4)
+  rig.empty(8)
+  fits(t, rig.ends, [{ again: false }])
 })
 
 t.test('stray agent: an owner does not answer → nothing is erased', async t => {
@@ -105,7 +153,6 @@ t.test('stray agent: an owner does not answer → nothing is erased', async t =>
   rig.page([key])
   for (const host of ['h1', 'h2']) rig.reply(rig.take(host, 'replicate'), stored)
   rig.run(5_300)
-  rig.empty(2)
   fits(t, rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
 })
 
@@ -115,9 +162,8 @@ t.test('stray agent: several pages of records → the next page is read after th
   rig.page([key], key)
   rig.storeEverywhere()
   rig.reply(rig.take('h4', 'forget-strays'), forgotten(1))
-  t.equal((rig.sent[0]!.message as Extract<VnodeMessage, { kind: 'scan' }>).after, key)
-  rig.page([])
-  rig.empty(2)
+  t.equal((rig.sent[0]!.message as Extract<VnodeMessage, { kind: 'list-strays' }>).after, key)
+  rig.list([])
   fits(t, rig.ends, [{ again: false }])
 })
 
@@ -143,27 +189,25 @@ t.test('stray agent: a bucket changes to n=4 before the token arrives → the pa
   const rig = new StrayRig()
   rig.cluster = { ...rig.cluster, table: { b: { version: 1, writer: 'h1', properties: { n: 4 } } } }
   rig.begin()
-  fits(t, rig.sent, [{ message: { kind: 'scan', pairsMax: 1, buckets: { names: ['b'], isListed: false } } }], 'the next one')
-  rig.empty(2)
+  t.same(rig.kinds(), [])
   fits(t, rig.ends, [{ again: true, figures: { records: 0 } }])
 })
 
-t.test('stray agent: the vnode no longer accepts the token → the next partition, and this one again in a later run', async t => {
+t.test('stray agent: the vnode no longer accepts the token → the partition is left to a later run', async t => {
   const rig = new StrayRig()
   rig.begin()
   rig.page([key])
   rig.storeEverywhere()
   rig.reply(rig.take('h4', 'forget-strays'), { kind: 'failed', fault: fault('unavailable', 'x') })
-  rig.empty(2)
   fits(t, rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
 })
 
 t.test('stray agent: the answer to an earlier scan arrives again → ignored', async t => {
   const rig = new StrayRig()
-  const first = rig.take('h4', 'scan')
-  rig.reply(first, { kind: 'page', pairs: [], next: undefined })
-  rig.reply(first, { kind: 'page', pairs: [{ key, siblings: record }], next: undefined })
-  t.same(rig.kinds(), ['h4 scan'])
+  const first = rig.take('h4', 'list-strays')
+  rig.reply(first, { kind: 'strays', strays: [], next: undefined, corrupt: 0 })
+  rig.reply(first, { kind: 'strays', strays: [{ key, digest: 1 }], next: undefined, corrupt: 0 })
+  t.same(rig.kinds(), ['h4 list-strays', 'h4 list-strays'])
   rig.empty(2)
   fits(t, rig.ends, [{ again: false, figures: { partitions: 0 } }])
 })
@@ -181,10 +225,9 @@ for (const [setting, cluster] of [
   })
 }
 
-t.test('stray agent: its own vnode does not answer → it continues with the next partition after 5 s', async t => {
+t.test('stray agent: its own vnode does not answer → the partition is left to a later run after 5 s', async t => {
   const rig = new StrayRig()
-  rig.take('h4', 'scan')
-  rig.run(5_300)
   rig.empty(2)
+  rig.run(5_300)
   fits(t, rig.ends, [{ again: true, figures: { failed: 1 } }])
 })

@@ -122,6 +122,18 @@ t.test('strays: the floor is erased, fully or partly, and the vnode crashes → 
   t.same(ask(rig, 'record', read), { kind: 'record', siblings: record })
 })
 
+t.test('strays: within a page, one record is missing and one has changed → only the others are confirmed and erased', async t => {
+  const rig = new CoordinatorRig()
+  const page = [0, 1, 2, 3, 4].map(at => ({ key: `${key}${at}` as typeof key, digest: stray.digest }))
+  const held = [record, undefined, record, recordBy('h1', 4), record]
+  rig.disk.write(page.map(({ key }, at) => ({ partition: 0, key, record: held[at] })))
+  const frame = encodeParcel(page.map(each => ({ siblings: new Uint8Array(0), ...each })))
+  const { outcomes } = ask(rig, 'offer-taken', replyTo => ({ kind: 'offer', frame, isDry: false, work: 'strays', replyTo }))
+  t.same(outcomes, ['same', 'other', 'same', 'other', 'same'])
+  fits(t, ask(rig, 'strays-forgotten', forget(tokenOf(rig), [...page, page[2]!])), { erased: 3, kept: 3 })
+  t.ok(rig.disk.pairs(0)?.has(page[3]!.key))
+})
+
 t.test('strays: the record has changed since it was read → it stays', async t => {
   const rig = rigWithRecord()
   const token = tokenOf(rig)
