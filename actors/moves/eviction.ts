@@ -31,6 +31,11 @@ export interface EvictionRun extends WorkerState {
 export const evictionsMax = 4
 /** After this many failures in a run, the rest is left to a later one. */
 export const failuresMax = 128
+/**
+ * Tokens that one eviction may use. Any news of the ring can invalidate one, even that a table has shrunk. A later run would have
+ * to read the partition from the disk again.
+ */
+const tokensMax = 3
 /** How a request is repeated while its receiver is overloaded. */
 const retries = Object.freeze({ attemptsMax: 6, firstMs: 25, pauseMsMax: 1_000 })
 const nothing = new Uint8Array(0)
@@ -64,20 +69,26 @@ export class Eviction {
   }
 
   *steps(): Steps {
-    const { buckets } = this
     const first = yield* this.#list(undefined, 1)
     if (first.strays.length === 0 && first.corrupt === 0) return
+    for (let tokens = 1; (yield* this.#evict()) === 'refused'; tokens++) if (tokens === tokensMax) this.task.stop('failed')
+  }
+
+  /** Takes the steps from 2 on, with one token. */
+  *#evict(): Steps<'ended' | 'refused'> {
+    const { buckets } = this
     const { token } = yield* this.#askOwn('eviction', replyTo => ({ kind: 'begin-eviction', buckets, replyTo }))
     yield* this.#checkRing()
     let after: Key | undefined
     do {
       const page: ReplyOf<'strays'> = yield* this.#list(after, limits.listPageMax)
       const settled = yield* this.#handOver(page.strays)
-      if (settled.length > 0) yield* this.#forget(token, settled)
-      if (this.#run.figures.failed >= failuresMax) return
+      if (settled.length > 0 && !(yield* this.#forget(token, settled))) return 'refused'
+      if (this.#run.figures.failed >= failuresMax) return 'ended'
       after = page.next
     } while (after !== undefined)
     this.#run.figures.partitions++
+    return 'ended'
   }
 
   #list(after: Key | undefined, pairsMax: number): Steps<ReplyOf<'strays'>> {
@@ -144,16 +155,24 @@ export class Eviction {
     return settled.map(({ key, siblings }) => ({ key, digest: digestOf(siblings) }))
   }
 
-  *#forget(token: string, strays: readonly Stray[]): Steps {
-    const reply = yield* this.#askOwn('strays-forgotten', replyTo => ({ kind: 'forget-strays', token, strays, replyTo }))
+  /** @returns false if the vnode has not done it, usually because the token is no longer valid */
+  *#forget(token: string, strays: readonly Stray[]): Steps<boolean> {
+    const reply = yield* this.#replyOfOwn(replyTo => ({ kind: 'forget-strays', token, strays, replyTo }))
+    if (reply?.kind !== 'strays-forgotten') return false
     this.#run.figures.records += reply.erased
     this.#run.figures.failed += reply.kept
+    return true
   }
 
   /** Asks this host's vnode. Any other reply than the expected one ends the eviction. */
   *#askOwn<K extends Reply['kind']>(expected: K, question: Question): Steps<ReplyOf<K>> {
-    const [reply] = yield* this.#askEach([this.#request(selfIn(this.#run, this.#context)!, question)])
+    const reply = yield* this.#replyOfOwn(question)
     return reply?.kind === expected ? (reply as ReplyOf<K>) : this.task.stop('failed')
+  }
+
+  *#replyOfOwn(question: Question): Steps<Reply | undefined> {
+    const [reply] = yield* this.#askEach([this.#request(selfIn(this.#run, this.#context)!, question)])
+    return reply
   }
 
   /** As `Task.askEach`, but repeats the requests whose receivers are overloaded. */

@@ -193,12 +193,17 @@ t.test('stray agent: a bucket changes to n=4 before the token arrives → the pa
   fits(t, rig.ends, [{ again: true, figures: { records: 0 } }])
 })
 
-t.test('stray agent: the vnode no longer accepts the token → the partition is left to a later run', async t => {
+t.test('stray agent: the vnode refuses its token → all steps start over twice, and then in a later run', async t => {
   const rig = new StrayRig()
   rig.begin()
-  rig.page([key])
-  rig.storeEverywhere()
-  rig.reply(rig.take('h4', 'forget-strays'), { kind: 'failed', fault: fault('unavailable', 'x') })
+  for (const token of ['T', 'U', 'V']) {
+    if (token !== 'T') rig.reply(rig.take('h4', 'begin-eviction'), { kind: 'eviction', partition: 3, token })
+    rig.page([key])
+    rig.storeEverywhere()
+    const request = rig.take('h4', 'forget-strays')
+    t.equal(request.token, token)
+    rig.reply(request, { kind: 'failed', fault: fault('unavailable', 'x') })
+  }
   fits(t, rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
 })
 
