@@ -26,6 +26,7 @@ import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts
 import type { Log } from '../runtime/log.ts'
 import { durationBounds, MetricRegistry, type Metrics } from '../runtime/metrics/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
+import type { Demand } from '../runtime/scheduling/budget.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
 import { runThread, type Seat } from '../runtime/threads/worker-thread.ts'
 import { spareAddressSpace } from '../storage/table/address-space.ts'
@@ -129,11 +130,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<ThreadResources>({
     bus: new StartingBus(http?.bus ?? faultyBus ?? bus, systemClock, () => resources.shared.ring.epoch !== ''),
-    demand: {
-      requests: () => resources.shared.reader.requests,
-      isDiskSlow,
-      assuredShare: work => assuredShareOf(work, resources.shared.ring.news?.view.pace)
-    },
+    demand: demandOf(resources, isDiskSlow),
     gateways: new Map(door && [[clientHost, door]]),
     resources: { onLost: key => seat.tell(recordLost, key), ...resources },
     metrics,
@@ -227,6 +224,14 @@ async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, u
       await clients.close()
       await closeFlushed(connection)
     }
+  }
+}
+
+function demandOf({ shared }: ThreadResources, isDiskSlow: () => boolean): Demand {
+  return {
+    requests: () => shared.reader.requests,
+    isDiskSlow,
+    assuredShare: work => assuredShareOf(work, shared.ring.news?.view.pace)
   }
 }
 
