@@ -4,7 +4,7 @@ import type { TransferPace } from '../ring/ring-view.ts'
 const measuredBytesMin = 64 * 1024
 
 /** The part of a data thread's time that moves get although requests wait. Higher: a move ends sooner, and delays them more. */
-const assuredShares = Object.freeze({ usual: 1 / 3, paced: 2 / 3 })
+const assuredShares = Object.freeze({ usual: 1 / 6, paced: 1 / 3 })
 
 /** See `Demand.assuredShare`. If an operator has set a rate, transfers may take more to reach it. */
 export function assuredShareOf(work: string, pace: TransferPace | undefined): number {

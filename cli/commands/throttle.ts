@@ -5,8 +5,8 @@ import { orderPlan, printBrief } from '../text/plan-text.ts'
 
 const powers: Readonly<Record<string, number>> = Object.freeze({ '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 })
 
-export const notes = `The lowest limit is 1k. Without a limit, a busy host gives transfers a third of its time. With one, it
-gives them up to two thirds to reach that rate. So a high rate, such as 1G, hurries a move and delays requests.`
+export const notes = `The lowest limit is 1k. Without a limit, a busy host gives transfers a sixth of its time. With one, it
+gives them up to a third to reach that rate. So a high rate, such as 1G, hurries a move and delays requests.`
 
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -39,6 +39,6 @@ t.test('transfer budget: measured rate → leaves out the time spent waiting, an
 t.test('transfer budget: a plan has a rate → only the share of transfers rises', async t => {
   const sharesAt = (bytesPerSecond: number): number[] =>
     ['transfer', 'strays', 'scrub'].map(work => assuredShareOf(work, { isPaused: false, bytesPerSecond }))
-  t.same(sharesAt(0), [1 / 3, 1 / 3, 0])
-  t.same(sharesAt(2 ** 30), [2 / 3, 1 / 3, 0])
+  t.same(sharesAt(0), [1 / 6, 1 / 6, 0])
+  t.same(sharesAt(2 ** 30), [1 / 3, 1 / 6, 0])
 })
