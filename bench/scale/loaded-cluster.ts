@@ -1,6 +1,7 @@
 import { type ChildProcess, execFileSync, fork } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
-import { availableParallelism, getPriority, setPriority } from 'node:os'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism, constants, setPriority } from 'node:os'
+import { setTimeout as wait } from 'node:timers/promises'
 import { statOf } from '../peers/process-cpu.ts'
 import { cpuUs } from '../targets/processes.ts'
 import type { TargetSetting } from '../targets/setting.ts'
@@ -11,9 +12,8 @@ import { dataThreadsOf, type Shape, type ShapedCluster, slowClocks, startShape }
 
 /** The callers take the rest. */
 const hostsShareOfCores = 0.75
-/** It gives the callers' process the weight of nine threads. */
-const hostsNice = 10
-const niceMax = 19
+/** Only root may change the priorities of sessions more often. */
+const groupChangeMs = 120
 const counters = {
   batches: 'bus_batches_out_total',
   client_batches: 'bus_client_batches_out_total',
@@ -48,7 +48,7 @@ export class LoadedCluster {
     setting.atEnd(() => loaded.stop())
     await loaded.#reply()
     // The callers stand for many machines. With the share of one thread, most requests would wait in their process.
-    for (const task of cluster.site.pids.flatMap(tasksOf)) setPriority(task, Math.min(niceMax, getPriority() + hostsNice))
+    for (const pid of cluster.site.pids) await lowerPriority(pid)
     // With SCHED_BATCH, a thread that wakes up does not interrupt the one that runs. See sched(7).
     for (const pid of isModelled ? [...cluster.site.pids, callers.pid] : [])
       execFileSync('chrt', ['--all-tasks', '--batch', '--pid', '0', String(pid)])
@@ -104,6 +104,16 @@ export class LoadedCluster {
       })
     })
   }
+}
+
+async function lowerPriority(pid: number): Promise<void> {
+  const nice = constants.priority.PRIORITY_LOW
+  for (const task of tasksOf(pid)) setPriority(task, nice)
+  // Linux may first divide the CPU among sessions, and each host has its own. See sched(7), The autogroup feature.
+  const group = `/proc/${pid}/autogroup`
+  if (!existsSync(group) || readFileSync(group, 'latin1') === readFileSync('/proc/self/autogroup', 'latin1')) return
+  writeFileSync(group, String(nice))
+  await wait(groupChangeMs)
 }
 
 function tasksOf(pid: number): number[] {
