@@ -12,7 +12,7 @@ export type CallerOrder =
 let callers: readonly Caller[] = []
 
 async function follow(order: CallerOrder): Promise<object> {
-  if (order.kind === 'load') return mixedLoad(callers, order.site.pids, order.seconds)
+  if (order.kind === 'load') return await mixedLoad(callers, order.site.pids, order.seconds)
   await closeAll(callers)
   callers = await openCallers(order.site, order.callers)
   return {}

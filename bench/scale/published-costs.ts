@@ -3,6 +3,8 @@ import { colours, gridLine, legendEntry, rounded, svgFile, ticksTo } from '../pe
 /** The table in docs/performance.md, More hosts and threads. */
 export interface PublishedCosts {
   readonly callers: readonly string[]
+  /** CPU of a request among three hosts, for each kind of caller. Each cost is a multiple of it. */
+  readonly baseUs: readonly number[]
   /** The first is that of three hosts. The control is left out. */
   readonly clusters: readonly { readonly hosts: number; readonly threads: number; readonly costs: readonly number[] }[]
 }
@@ -16,12 +18,13 @@ export function publishedCosts(manual: string): PublishedCosts {
       ? []
       : { hosts: Number(hosts), threads: Number(threads), costs: cells.map(cell => Number.parseFloat(cell)) }
   })
-  return { callers: head!.slice(1), clusters }
+  const baseUs = clusters[0]!.costs
+  return { callers: head!.slice(1), baseUs, clusters: clusters.with(0, { ...clusters[0]!, costs: baseUs.map(() => 1) }) }
 }
 
 const [width, height] = [680, 330]
 const [left, right, top, bottom] = [40, 460, 40, 285]
-const palette = [colours.vermilion, colours.green, colours.blue, colours.orange, colours.pink, colours.sky]
+const palette = [colours.vermilion, colours.green, colours.blue, colours.orange]
 
 /** Draws the throughput that follows from the costs, if each host has cores of its own. */
 export function throughputSvg({ callers, clusters }: PublishedCosts): string {

@@ -7,12 +7,12 @@ export type Caller = (typeof callers)[number]
  * docs/performance.md, More hosts and threads.
  */
 export const measuredCosts = Object.freeze({
-  /** Forwarding a request to the thread that owns its key, at its dearest: no two requests share a batch. */
+  /** Forwarding a request to the thread that owns its key, at the dearest price that was measured. */
   hop: 1.0,
   /** A request without that hop. */
-  base: Object.freeze<Record<Caller, number>>({ nats: 1, owner: 1, client: 1.1, http: 1.9 }),
+  base: Object.freeze<Record<Caller, number>>({ nats: 1, owner: 1.3, client: 1.3, http: 2 }),
   /** The share of an HTTP request's CPU that falls to the api thread. */
-  httpThreadShare: 0.5
+  httpThreadShare: 0.45
 })
 
 /** What decides the way of a request. */
