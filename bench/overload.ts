@@ -54,7 +54,11 @@ await askTargets('How much does a cluster serve when it is offered more than its
 /** Each load has new connections, since a flooded server may close them. */
 async function load({ site }: ShapedCluster, seconds: number, rate?: number): Promise<MixedFigures> {
   const callers = await openCallers(site, 'nats')
-  return await mixedLoad(callers, site.pids, seconds, rate).finally(() => closeAll(callers))
+  try {
+    return await mixedLoad(callers, site.pids, seconds, rate)
+  } finally {
+    await closeAll(callers)
+  }
 }
 
 async function flood(cluster: ShapedCluster, capacity: number, multiple: number, seconds: number): Promise<Flood> {
