@@ -55,8 +55,8 @@ const table = {
   /** How many of these must come from primaries: PR or PW. */
   primaries: {
     type: replicasFrom(0),
-    read: { name: 'pr', about: 'how many of them must be primaries' },
-    write: { name: 'pw', about: 'how many of them must be primaries' },
+    read: { name: 'pr', about: 'how many of them must be owners' },
+    write: { name: 'pw', about: 'how many of them must be owners' },
     wire: 'byte',
     shares: 'nothing'
   },
@@ -81,7 +81,7 @@ const table = {
   },
   sloppy: {
     type: { kind: 'flag', usual: true },
-    ...onBothSides({ name: 'sloppy', about: 'let fallbacks stand in for primaries' }),
+    ...onBothSides({ name: 'sloppy', about: 'let fallbacks answer for owners' }),
     wire: { shift: 1, codes: [true, false] },
     shares: 'nothing'
   },

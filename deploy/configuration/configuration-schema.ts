@@ -202,7 +202,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.dataThreadsMax,
       onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'),
       description:
-        'Data threads, each of which serves some of the partitions. 0: about one per core, or as many as fit the memory.'
+        'Data threads, which read and write keys. Each serves some of the partitions. 0: one for each core but one, or as many as fit the memory.'
     }),
     partitions: Type.Integer({
       default: 256,
@@ -226,7 +226,7 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: [...placements],
       default: 'teams',
-      onChange: stays('A cluster that 0.5.0 or an earlier release has founded keeps `spread`. See [Teams](zones.md#teams).'),
+      onChange: stays('For another placement, restore a backup into a new cluster. See [Teams](zones.md#teams).'),
       description:
         'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failures do harm. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
     }),

@@ -30,7 +30,7 @@ export const storageSettings = {
     maximum: 2 ** 50,
     onChange: applies('A divided table stays divided.'),
     description:
-      'Size at which the table divides itself into several files. 0: a quarter of the memory, and at least 1 GiB. A newcomer already divides if most other hosts have this size. Directories that 0.6.0 or an earlier release has created divide only by `carillon compact --divide`.'
+      'Size at which the table divides itself into several files. 0: a quarter of the memory, and at least 1 GiB. A newcomer already divides if most other hosts have this size. Directories from before this feature divide only by `carillon compact --divide`.'
   }),
   scrubBytesPerSecond: Type.Integer({
     key: 'scrub.bytesPerSecond',
