@@ -35,8 +35,9 @@ t.test('docs/nats.md: its test values for a key → the position, partition and 
   }
 })
 
-t.test('docs/glossary.md: each term is explained once', async t => {
-  const terms = [...read('docs/glossary.md').matchAll(/\*\*([^*]+)\*\*/g)].map(([, term = '']) => term.toLowerCase())
+t.test('the two glossaries: each term is explained once', async t => {
+  const glossaries = read('docs/glossary.md') + read('docs/internals/glossary.md')
+  const terms = [...glossaries.matchAll(/\*\*([^*]+)\*\*/g)].map(([, term = '']) => term.toLowerCase())
   t.same(
     terms.filter((term, index) => terms.indexOf(term) !== index),
     []
