@@ -60,10 +60,3 @@ export function byPart(a: number, b: number): number {
   for (let parts = partsMin; parts <= partsMax; parts *= 2) if (a % parts !== b % parts) return (a % parts) - (b % parts)
   return a - b
 }
-
-/** The parts before and after one, in the order of `byPart`; −1 at either end. */
-export function neighboursOf(part: number, parts: number): [before: number, after: number] {
-  const order = [...Array(parts).keys()].sort(byPart)
-  const at = order.indexOf(part)
-  return [order[at - 1] ?? -1, order[at + 1] ?? -1]
-}

@@ -65,6 +65,8 @@ export interface BulkScan {
   readonly end: Key | undefined
   /** As in `RecordStore.scan`. */
   readonly bytesMax?: number | undefined
+  /** If set, a page waits this long for its part to be read in order, also while other parts take the room for that. */
+  readonly patienceMs?: number | undefined
 }
 
 /** Reads pages of a store elsewhere, so that its thread does not wait for the disk. `done` is called once, in a later turn. */

@@ -15,7 +15,7 @@ import type { BucketChoice } from '../ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { type Placement, reachedOwnersOf } from '../ring/stray-partitions.ts'
 import { encodeParcel } from '../vnode/moves/parcel.ts'
-import type { Stray } from '../vnode/moves/stray-protocol.ts'
+import { type Stray, strayPageMs } from '../vnode/moves/stray-protocol.ts'
 import type { Page, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
 type Reply = VnodeReply | RingKeeperReply
@@ -132,7 +132,10 @@ export class Eviction {
     const frame = encodeParcel(strays.map(({ key, digest }) => ({ key, siblings: nothing, digest })))
     const offer: Question = replyTo => ({ kind: 'offer', frame, isDry: false, work: 'strays', replyTo })
     this.#run.figures.bytes += frame.length * owners.length
-    const replies = yield* this.#askEach(owners.map(owner => this.#request(owner, offer)))
+    const replies = yield* this.#askEach(
+      owners.map(owner => this.#request(owner, offer)),
+      strayPageMs
+    )
     const outcomes = replies.map(reply => (reply?.kind === 'offer-taken' ? reply.outcomes : this.task.stop('failed')))
     return strays.map((_, at) => outcomes.every(each => each[at] === 'same'))
   }
@@ -171,12 +174,12 @@ export class Eviction {
   }
 
   *#replyOfOwn(question: Question): Steps<Reply | undefined> {
-    const [reply] = yield* this.#askEach([this.#request(selfIn(this.#run, this.#context)!, question)])
+    const [reply] = yield* this.#askEach([this.#request(selfIn(this.#run, this.#context)!, question)], strayPageMs)
     return reply
   }
 
   /** As `Task.askEach`, but repeats the requests whose receivers are overloaded. */
-  *#askEach<M extends Message>(requests: readonly Request<M, Reply>[]): Steps<(Reply | undefined)[]> {
+  *#askEach<M extends Message>(requests: readonly Request<M, Reply>[], withinMs = attemptMs): Steps<(Reply | undefined)[]> {
     const replies = requests.map((): Reply | undefined => undefined)
     const due = [...requests.keys()]
     for (let attempt = 0; due.length > 0 && attempt < retries.attemptsMax; attempt++) {
@@ -189,9 +192,9 @@ export class Eviction {
           if (reply.kind === 'failed' && reply.fault.code === 'overloaded') due.push(at)
           else replies[at] = reply
         }
-        this.task.ask({ onReply, onSilence, ...requests[at]! }, { budgetMs: attemptMs })
+        this.task.ask({ onReply, onSilence, ...requests[at]! }, { budgetMs: withinMs })
       }
-      yield* this.task.replies(attemptMs)
+      yield* this.task.replies(withinMs)
     }
     return replies
   }

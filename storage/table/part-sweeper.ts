@@ -17,17 +17,11 @@ export async function sweepPiece(file: FileHandle, piece: Buffer, position: numb
   budget.spend(Math.floor(((process.resourceUsage().fsRead - sectors) * sectorBytes) / requestBytes))
 }
 
-type Need = 'now' | 'ahead'
-
 interface Swept {
   readonly bytes: number
   readonly done: Promise<void>
   askedMs: number
   isDone: boolean
-  /** False while it was only read ahead. */
-  isAsked: boolean
-  /** The part that its scan will probably want next, until that is admitted. */
-  next: string | undefined
 }
 
 /**
@@ -49,22 +43,14 @@ export class PartSweeper {
     this.#bytesMax = bytesMax
   }
 
-  /**
-   * Call it for each page of the scan. It never fails.
-   * @param neighbours the parts before and after it, in the order of long scans. If a scan comes from one, the other is read ahead.
-   * Otherwise the disk would rest while a part is scanned, and the scan while a part is read
-   * @returns true once the file is read; false at once if it does not fit
-   */
-  async sweep(path: string, neighbours: readonly (string | undefined)[] = []): Promise<boolean> {
-    const from = neighbours.findIndex(each => each !== undefined && this.#isKept(each) && this.#swept.get(each)!.isAsked)
-    const swept = await this.#find(path, 'now')
+  /** Call it for each page of the scan. It never fails. @returns true once the file is read; false at once if it does not fit */
+  async sweep(path: string): Promise<boolean> {
+    const bytes = this.#isKept(path) ? 0 : ((await stat(path).catch(() => undefined))?.size ?? Number.POSITIVE_INFINITY)
+    const swept = this.#isKept(path) ? this.#swept.get(path) : this.#admit(path, bytes)
     if (swept === undefined) return false
-    if (!swept.isAsked && from >= 0) swept.next = neighbours[1 - from]
-    swept.isAsked = true
     swept.askedMs = performance.now()
     this.#swept.delete(path)
     this.#swept.set(path, swept)
-    if (swept.next !== undefined && (await this.#find(swept.next, 'ahead')) !== undefined) swept.next = undefined
     await swept.done
     return true
   }
@@ -79,12 +65,7 @@ export class PartSweeper {
     return swept !== undefined && (!swept.isDone || performance.now() - swept.askedMs < keptMs)
   }
 
-  async #find(path: string, need: Need): Promise<Swept | undefined> {
-    const bytes = this.#isKept(path) ? 0 : ((await stat(path).catch(() => undefined))?.size ?? Number.POSITIVE_INFINITY)
-    return this.#isKept(path) ? this.#swept.get(path) : this.#admit(path, bytes, need)
-  }
-
-  #admit(path: string, bytes: number, need: Need): Swept | undefined {
+  #admit(path: string, bytes: number): Swept | undefined {
     this.#swept.delete(path)
     if (bytes > this.#bytesMax) return undefined
     let total = [...this.#swept.values()].reduce((sum, each) => sum + each.bytes, bytes)
@@ -94,12 +75,11 @@ export class PartSweeper {
       total -= each.bytes
     }
     // A backup enters the next part while it reads the end of the last, so a second one is always admitted.
-    if (total > this.#bytesMax && (need === 'ahead' || this.#swept.size > 1)) return undefined
+    if (total > this.#bytesMax && this.#swept.size > 1) return undefined
     // After a failure, the scan meets the same fault, and reports it.
     const read = (): Promise<void> => this.#read(path, bytes).catch(() => {})
     this.#tail = this.#tail.then(read).then(() => void Object.assign(swept, { isDone: true, askedMs: performance.now() }))
-    const swept = { bytes, done: this.#tail, askedMs: 0, isDone: false, isAsked: false, next: undefined }
-    this.#swept.set(path, swept)
+    const swept = { bytes, done: this.#tail, askedMs: 0, isDone: false }
     return swept
   }
 

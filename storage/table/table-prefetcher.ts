@@ -1,8 +1,9 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { KeyRange } from '../../model/key-range.ts'
 import { type Key, keyBefore } from '../../model/key.ts'
-import { partPartitionsMax } from '../../model/table-parts.ts'
+import { partPartitionsMax, sweptMemoryShare } from '../../model/table-parts.ts'
 import { endOfPairs, tableRange } from './spacers.ts'
 import type { BulkScan, Prefetcher } from '../record-store.ts'
 import type { DiskBudget } from './disk-budget.ts'
@@ -90,6 +91,8 @@ const evictedFaultsMin = 16
 /** The page of a background scan waits this long for a sweep, and this long in all. Its request would expire otherwise. */
 const sweepWaitMsMax = 2_000
 const pageWaitMsMax = 3_000
+/** How often a page with `BulkScan.patienceMs` asks whether the sweeper has room. */
+const sweepRetryMs = 100
 
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
@@ -234,20 +237,21 @@ export class TablePrefetcher implements Prefetcher {
     const bulk = this.#bulk.get(partition)
     const pace = bulk && { bytesMax: bulk.bytesMax, dueMs: performance.now() + pageWaitMsMax }
     const fetch = async (): Promise<void> => {
-      if (bulk !== undefined && pairsMax >= sweptPairsMin && (await this.#sweepPart(partition, after, bulk.end))) return
+      if (bulk !== undefined && pairsMax >= sweptPairsMin && (await this.#sweepPart(partition, after, bulk))) return
       await this.#fetchRanges([partition], after === undefined ? {} : { after }, pairsMax, pace)
     }
     await this.#track(fetch())
   }
 
   /** @returns whether the whole part is in the page cache, so that no leaf has to be fetched */
-  async #sweepPart(partition: number, after: Key | undefined, end: Key | undefined): Promise<boolean> {
+  async #sweepPart(partition: number, after: Key | undefined, { end, patienceMs }: BulkScan): Promise<boolean> {
     const { path, part } = this.#parts.fileOf(partition)
     if (part === undefined || this.#parts.sweep === undefined) return false
     let verdict = this.#verdicts.get(partition)
     if (verdict === undefined || verdict.end !== end || performance.now() - verdict.atMs > scanPauseMs) {
       const range = tableRange(partition, after, end, false)
       const isLong = await withFile(path, async file => {
+        if ((await file.stat()).size > this.#parts.memoryBytes * sweptMemoryShare) return false
         const meta = await newestMeta(file)
         const leaves = Math.ceil(meta.leaves * sweptShareMin)
         return (await leafKeys(file, meta, range.start, range.end as TableKey, leaves)).length >= leaves
@@ -255,7 +259,14 @@ export class TablePrefetcher implements Prefetcher {
       this.#verdicts.set(partition, (verdict = { end, isLong, atMs: 0, isEvicted: false }))
     }
     verdict.atMs = performance.now()
-    return verdict.isLong && (await within(sweepWaitMsMax, this.#parts.sweep(part))) && !verdict.isEvicted
+    if (!verdict.isLong) return false
+    // A page that gives up fetches its leaves. That takes the disk from the sweeps, so that further pages give up too.
+    const dueMs = verdict.atMs + (patienceMs ?? sweepWaitMsMax)
+    while (!(await within(Math.max(1, dueMs - performance.now()), this.#parts.sweep(part)))) {
+      if (patienceMs === undefined || this.#isClosed || performance.now() >= dueMs) return false
+      await wait(sweepRetryMs)
+    }
+    return !verdict.isEvicted
   }
 
   /** Resolves when nothing that has started so far uses the table any more. */

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import { assert } from '../../model/assertion.ts'
 import { backoffMs } from '../../model/backoff.ts'
 import type { Key } from '../../model/key.ts'
-import { neighboursOf, sweptMemoryShare } from '../../model/table-parts.ts'
+import { sweptMemoryShare } from '../../model/table-parts.ts'
 import type { Compression } from '../../model/versions/value-coding.ts'
 import { AttemptCommits } from './attempt-commits.ts'
 import { Compaction, type CompactionOptions } from './compaction.ts'
@@ -163,10 +163,8 @@ export class TableWriter {
   handle(request: TableWriterRequest, reply: Reply): void {
     if (request.kind === 'copy') return this.#sealed.takeCopy(request.segment)
     if (request.kind === 'put-back') return this.#waiting.keepCopy(request)
-    if (request.kind === 'sweep') {
-      const swept = this.#sweep(request.part, neighboursOf(request.part, this.#table.parts.length))
-      return void swept.then(isCached => reply({ kind: 'swept', id: request.id, isCached }))
-    }
+    if (request.kind === 'sweep')
+      return void this.#sweep(request.part).then(isCached => reply({ kind: 'swept', id: request.id, isCached }))
     if (request.kind === 'seal') this.#waiting.add(request)
     if (request.kind === 'recover') this.#sealed.threadEnded(request.thread)
     // A store that closes or has fallen behind does not ask for its file back.
@@ -279,9 +277,8 @@ export class TableWriter {
     return this.#closed ? 0 : this.#table.sum(figure)
   }
 
-  #sweep(part: number, neighbours: readonly number[] = []): Promise<boolean> {
-    const pathOf = (each: number): string | undefined => this.#table.parts[each]?.paths.data
-    return this.#sweeper.sweep(pathOf(part) ?? '', neighbours.map(pathOf))
+  #sweep(part: number): Promise<boolean> {
+    return this.#sweeper.sweep(this.#table.parts[part]?.paths.data ?? '')
   }
 
   get canPack(): boolean {

@@ -57,19 +57,3 @@ t.test('sweeper: parts in use fill its memory → each is read once, and a furth
   t.equal(sweeper.sweeps, 2)
   await sweeper.close()
 })
-
-for (const [setting, asked, bytesMax, sweeps] of [
-  ['one part is scanned → no other is read', [2, 2], 9e3, 1],
-  ['a scan goes on to the next part → the one after it is read ahead', [1, 2, 2], 9e3, 3],
-  ['a scan goes backwards → each part is read once, and one ahead', [4, 3, 2], 9e3, 4],
-  ['a scan skips a part → none is read ahead', [1, 3], 9e3, 2],
-  ['only one part fits the memory → none is read ahead', [1, 2], 1.5e3, 2]
-] as const)
-  t.test(`sweeper: ${setting}`, async t => {
-    const folder = t.testdir(Object.fromEntries([0, 1, 2, 3, 4, 5].map(part => [part, 'x'.repeat(1e3)])))
-    const pathOf = (part: number): string => join(folder, String(part))
-    const sweeper = new PartSweeper(new DiskBudget(), bytesMax)
-    for (const part of asked) await sweeper.sweep(pathOf(part), [pathOf(part - 1), pathOf(part + 1)])
-    await sweeper.close()
-    t.equal(sweeper.sweeps, sweeps)
-  })

@@ -3,6 +3,7 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
+import { until } from '../../bench/targets/waiting.ts'
 import { DiskBudget } from '../../storage/table/disk-budget.ts'
 import { endOfPairs } from '../../storage/table/spacers.ts'
 import { newestMeta } from '../../storage/table/table-check.ts'
@@ -16,7 +17,7 @@ const keys = Array.from({ length: 2_000 }, (_, index) => keyOfText('b', String(i
 await Promise.all([1, 2, 3].flatMap(partition => keys.map(key => table.put(tablePrefix(partition) + key, Buffer.alloc(900)))))
 
 /** A prefetcher whose page faults the test decides, and which notes the keys that it passes to LMDB. */
-function rig(part?: number) {
+function rig(part?: number, memoryBytes = 2 ** 30) {
   const disk = { faults: 0, fetched: [] as string[], swept: [] as number[], faultsEach: 0, fits: false }
   const noting = Object.create(table) as typeof table
   noting.prefetch = ids => {
@@ -29,7 +30,7 @@ function rig(part?: number) {
   const sweep = async (swept: number): Promise<boolean> => disk.swept.push(swept) > 0 && disk.fits
   const budget = new DiskBudget()
   const parts = { threads: 1, isEnabled: () => true, fileOf: () => file, isInMemory, faults: () => disk.faults, budget, sweep }
-  return { disk, budget, prefetcher: new TablePrefetcher({ memoryBytes: 2 ** 30, ...parts }) }
+  return { disk, budget, prefetcher: new TablePrefetcher({ memoryBytes, ...parts }) }
 }
 
 t.test('prefetch: only page faults that take much of the time start it, and it ends by itself', async t => {
@@ -113,6 +114,21 @@ t.test('sweep: the part is cached → no leaf is fetched, until a page meets man
     return disk.fetched.length > 0
   }
   t.same([await fetchesAfter(0), await fetchesAfter(2), await fetchesAfter(50)], [false, false, true])
+})
+
+t.test('sweep: no room yet → a patient page asks again instead of fetching leaves, unless the part can never fit', async t => {
+  const page = ({ prefetcher }: ReturnType<typeof rig>, patienceMs: number): Promise<void> =>
+    new Promise(done => prefetcher.fetchScan(2, keys[0], 100, done, { end: undefined, patienceMs }))
+  const [admitted, refused, tooLarge] = [rig(7), rig(7), rig(7, 2 ** 20)]
+  const waiting = page(admitted, 60_000)
+  await until('it has asked again', () => admitted.disk.swept.length > 1)
+  admitted.disk.fits = true
+  await Promise.all([waiting, page(refused, 150), page(tooLarge, 60_000)])
+  t.same(
+    [admitted, refused, tooLarge].map(({ disk }) => disk.fetched.length > 0),
+    [false, true, true]
+  )
+  t.same(tooLarge.disk.swept, [])
 })
 
 t.test('budget: a background scan is charged for the pages that came from the disk, and a listing for none', async t => {

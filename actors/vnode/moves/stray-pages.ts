@@ -5,7 +5,7 @@ import { readIfSound, type RecordReader } from '../../../storage/record-store.ts
 import type { VnodeRepair } from '../repair/vnode-repair.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
-import type { ListStrays, ReadStrays, Stray } from './stray-protocol.ts'
+import { type ListStrays, type ReadStrays, type Stray, strayPageMs } from './stray-protocol.ts'
 
 interface Holder {
   readonly partition: number
@@ -17,9 +17,15 @@ const listedBytesMax = 512 * 1024
 /** The keys or records of a reply have about this size at most, since they have to fit one message. */
 const replyBytesMax = 256 * 1024
 
+/** See `BulkScan.patienceMs`. Hosts of earlier releases set a shorter deadline. */
+export function patienceMsOf(context: VnodeContext): number {
+  return Math.min(strayPageMs, context.deadlineMs - context.now()) / 2
+}
+
 export function listStrays({ partition, repair }: Holder, message: ListStrays, context: VnodeContext): void {
   const { after, buckets, pairsMax, replyTo } = message
-  const page = scanSlice({ partition, after, pairsMax, buckets, bytesMax: listedBytesMax }, 'strays', message, context)
+  const slice = { partition, after, pairsMax, buckets, bytesMax: listedBytesMax, patienceMs: patienceMsOf(context) }
+  const page = scanSlice(slice, 'strays', message, context)
   if (page === undefined) return
   repair.foundAll(page.corrupt, context)
   const strays: Stray[] = []

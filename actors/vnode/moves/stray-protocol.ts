@@ -68,3 +68,6 @@ export type StrayReply =
       /** Number of listed records that were kept, because they have changed or are damaged. */
       readonly kept: number
     }
+
+/** How long an eviction waits for a page to be listed or compared. A part of the table may have to be read first. */
+export const strayPageMs = 15_000

@@ -3,7 +3,7 @@ import { digestOf, outlineOf, type SiblingsOutline } from '../../../model/versio
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import type { BulkWrites } from '../writes/bulk-writes.ts'
 import { damagedParcel, decodeParcel } from './parcel.ts'
-import { pageReader } from './stray-pages.ts'
+import { pageReader, patienceMsOf } from './stray-pages.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeHints } from '../repair/vnode-hints.ts'
@@ -66,6 +66,7 @@ function waitsForDisk(partition: number, offer: Offer, context: VnodeContext): b
   const pairs = shared.cold.wantsPrefetch(offer) ? decodeParcel(offer.frame) : undefined
   if (pairs?.[0] === undefined) return false
   const end = offer.work === 'strays' ? undefined : (`${bucketOf(pairs.at(-1)!.key)}\x01` as Key)
-  store.prefetcher.fetchScan(partition, pairs[0].key, pairs.length, context.hold(offer), { end })
+  const patienceMs = offer.work === 'strays' ? patienceMsOf(context) : undefined
+  store.prefetcher.fetchScan(partition, pairs[0].key, pairs.length, context.hold(offer), { end, patienceMs })
   return true
 }

@@ -12,7 +12,7 @@ type WholeScan = Pick<BulkScan, 'end'>
 /** The part of a partition that a scan reads in one turn. The members are those of `RecordStore.scan`. */
 export type Slice = { readonly partition: number; readonly after: Key | undefined; readonly pairsMax: number } & (
   | { readonly end?: Key | undefined; readonly bytesMax?: number; readonly buckets?: undefined; readonly whole?: WholeScan }
-  | { readonly buckets: BucketChoice; readonly bytesMax?: number }
+  | { readonly buckets: BucketChoice; readonly bytesMax?: number; readonly patienceMs?: number }
 )
 
 export type ScanContext<M extends Message> = Pick<Context<M, StoreResources>, 'resources' | 'hold' | 'postpone' | 'background'>
@@ -48,5 +48,9 @@ export function scanSlice<M extends Message>(
 function bulkOf(slice: Slice): BulkScan {
   if (slice.buckets === undefined) return { end: (slice.whole ?? slice).end, bytesMax: slice.bytesMax }
   const { isListed, names } = slice.buckets
-  return { end: isListed ? (`${names.at(-1) ?? ''}\x01` as Key) : undefined, bytesMax: slice.bytesMax }
+  return {
+    end: isListed ? (`${names.at(-1) ?? ''}\x01` as Key) : undefined,
+    bytesMax: slice.bytesMax,
+    patienceMs: slice.patienceMs
+  }
 }

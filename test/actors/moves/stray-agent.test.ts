@@ -230,9 +230,9 @@ for (const [setting, cluster] of [
   })
 }
 
-t.test('stray agent: its own vnode does not answer → the partition is left to a later run after 5 s', async t => {
+t.test('stray agent: its own vnode does not answer → the partition is left to a later run after 15 s', async t => {
   const rig = new StrayRig()
   rig.empty(2)
-  rig.run(5_300)
+  rig.run(15_300)
   fits(t, rig.ends, [{ again: true, figures: { failed: 1 } }])
 })
