@@ -8,9 +8,9 @@ const tunedFlags = [
   '--max-inlined-bytecode-size-cumulative=200',
   // V8 would soon allocate the pairs of a scan in the old generation, where they keep their records until a major collection.
   '--no-allocation-site-pretenuring',
-  // New buffers of four times this many MB start a minor collection. From Node 24 on, a major one would always come first. The young
-  // generations keep their sizes.
-  ...(Number.parseInt(process.versions.v8, 10) >= 13 ? ['--scavenger-max-new-space-capacity-mb=4'] : [])
+  // New buffers of four times this many MB start a minor collection. In Node 24, a major one would always come first. The young
+  // generations keep their sizes. Later versions lack this flag, and would print an error.
+  ...(Number.parseInt(process.versions.v8, 10) === 13 ? ['--scavenger-max-new-space-capacity-mb=4'] : [])
 ]
 
 function nameOf(flag: string): string {
