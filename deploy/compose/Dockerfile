@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 # From the root of the checkout: docker build -f deploy/compose/Dockerfile -t carillon:0.7.0 .
-FROM node:24-bookworm-slim AS build
+FROM node:24-trixie-slim AS build
 WORKDIR /opt/carillon
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci
@@ -8,9 +8,9 @@ COPY . .
 RUN node scripts/build.mjs && npm prune --omit=dev
 
 # Debian's nats-server has flaws that a host warns about.
-FROM nats:2.14.5-alpine AS nats
+FROM nats:2.15.1-alpine AS nats
 
-FROM node:24-bookworm-slim
+FROM node:24-trixie-slim
 # tini reaps orphaned processes, which node would not do as the first process.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends tini \

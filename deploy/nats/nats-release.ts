@@ -11,16 +11,13 @@ export interface NatsRelease {
   readonly member: string
 }
 
-export const pinnedVersion = '2.14.5'
-/**
- * SHA-256 of the release's archives. Those for Linux are from NATS's own container files: nats-io/nats-docker,
- * 2.14.x/alpine3.22/Dockerfile. Those for macOS are from the project SafeYolo, which pins the same two for Linux.
- */
+export const pinnedVersion = '2.15.1'
+/** SHA-256 of the release's archives. docs/dependencies.md says where they come from. */
 const archives: Readonly<Record<string, readonly [string, string]>> = {
-  'linux-x64': ['linux-amd64', '5e3b603d47c447bda1f77f9ac16dbf91c90aac4ff3681f8fbbc7201e4ed99355'],
-  'linux-arm64': ['linux-arm64', '673a98d3faa79dde3f9ebf16d6dfac36a5f694e7ad2015e4954dd7939c85cd4c'],
-  'darwin-x64': ['darwin-amd64', 'f95c98d6b6ed2b63c5681b46b092c9585c99767d547cf495730c329234625e96'],
-  'darwin-arm64': ['darwin-arm64', 'ddd907854d9a2de834af133fa396915fe6442fe6d8909ae31390d1ea7a0fea50']
+  'linux-x64': ['linux-amd64', 'bf5edc7b1ce98e885c368cb43a886eb148dc5d0551d99f3cf6141fb5e1954c70'],
+  'linux-arm64': ['linux-arm64', 'e2fbab4cad7d3c76e3052eb959570393c9d73ba756b70bf8e9eea61e9ae6d49c'],
+  'darwin-x64': ['darwin-amd64', '3cba5976a4fbd022669d3401cab4147faeb2b4c079712c882edb9ae4e52feb06'],
+  'darwin-arm64': ['darwin-arm64', 'ed0fe39222ec2e317c4d0e1a9cdc16c63ec523d94f9355d24a902a4db2655ffd']
 }
 const archiveBytesMax = 64 * 1024 * 1024
 /** The same as that of `fetch`. */
