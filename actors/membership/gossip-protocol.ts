@@ -265,8 +265,7 @@ export type ChangeReply =
 
 /** Replies to `remove-datacenter`. */
 export type DatacenterReply =
-  | { readonly kind: 'datacenter-removed'; readonly dc: string; readonly hosts: readonly string[] }
-  | Refused
+  { readonly kind: 'datacenter-removed'; readonly dc: string; readonly hosts: readonly string[] } | Refused
 
 /** Offset of one host's wall clock from those of the others. */
 export interface HostClockOffset extends ClockOffset {

@@ -30,8 +30,7 @@ interface VisitHost extends AttemptHost {
 
 /** What has become of a lead. `ran`: the worker has made its pointer obsolete. `taken`: another worker runs its job. */
 export type Visit =
-  | { readonly kind: 'done' | 'ran' | 'obsolete' }
-  | { readonly kind: 'waits' | 'taken'; readonly untilMs: number }
+  { readonly kind: 'done' | 'ran' | 'obsolete' } | { readonly kind: 'waits' | 'taken'; readonly untilMs: number }
 
 /** How long the writer of a pointer has for its commit. After that it has to try again. */
 const graceMs = 5_000

@@ -18,9 +18,7 @@ import { badParameter, oneOf, OptionsReader } from '../request-options.ts'
 export type HeaderEntries = Iterable<readonly [string, readonly string[]]>
 
 export type KvAction =
-  | { readonly kind: 'get'; readonly key: Key }
-  | ({ readonly kind: 'put' } & PutOf)
-  | ({ readonly kind: 'delete' } & DeleteOf)
+  { readonly kind: 'get'; readonly key: Key } | ({ readonly kind: 'put' } & PutOf) | ({ readonly kind: 'delete' } & DeleteOf)
 
 export interface KvRequest {
   /** The user named in the subject, if any. */

@@ -66,17 +66,7 @@ export function isHeld(held: CutHistory['held'], bucket: string): boolean {
  * - `failed`: too few owners accepted it.
  */
 export type RestoreOutcome =
-  | 'new'
-  | 'merged'
-  | 'known'
-  | 'deleted'
-  | 'obsolete'
-  | 'doubtful'
-  | 'kept'
-  | 'minted'
-  | 'replaced'
-  | 'removed'
-  | 'failed'
+  'new' | 'merged' | 'known' | 'deleted' | 'obsolete' | 'doubtful' | 'kept' | 'minted' | 'replaced' | 'removed' | 'failed'
 
 export interface RestoredRecord {
   readonly outcome: RestoreOutcome

@@ -1,8 +1,7 @@
 import { mergedMetrics } from './merged-metrics.ts'
 import type { MetricSnapshot } from './metrics.ts'
-import { lazily } from '../descriptors.ts'
 
-const loadClient = lazily(() => import('prom-client'), 'fewModules')
+type Labels = Readonly<Record<string, string>>
 
 /** @see https://prometheus.io/docs/instrumenting/exposition_formats/ */
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
@@ -13,36 +12,27 @@ export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
  */
 export async function prometheusText(
   threads: readonly (readonly MetricSnapshot[])[],
-  labels: Readonly<Record<string, string>> = {},
+  labels: Labels = {},
   prefix = 'carillon_'
 ): Promise<string> {
-  // Loaded on the first request instead of at the start, because it takes half as long to load as a thread.
-  const { Counter, Gauge, Registry } = await loadClient()
-  const registry = new Registry()
-  registry.setDefaultLabels({ ...labels })
-  const texts: string[] = []
-  for (const family of mergedMetrics(threads)) {
-    const labelNames = [...new Set(family.series.flatMap(series => Object.keys(series.labels)))]
+  const families = mergedMetrics(threads).toSorted((a, b) => Number(a.type === 'histogram') - Number(b.type === 'histogram'))
+  const texts = families.map(family => {
     const name = `${prefix}${family.name}`
-    if (family.type === 'histogram') {
-      texts.push(histogramText(name, family, labels))
-      continue
-    }
-    const options = { name, help: family.help, labelNames, registers: [registry] }
-    if (family.type === 'counter') {
-      const counter = new Counter(options)
-      for (const series of family.series) counter.inc({ ...series.labels }, series.value)
-    } else {
-      const gauge = new Gauge(options)
-      for (const series of family.series) gauge.set({ ...series.labels }, series.value)
-    }
-  }
-  return `${await registry.metrics()}${texts.join('')}`
+    const lines = (family.type === 'histogram' ? histogramLines : valueLines)(name, family, labels)
+    return [`# HELP ${name} ${escaped(family.help)}`, `# TYPE ${name} ${family.type}`, ...lines].join('\n')
+  })
+  return `${texts.join('\n\n')}\n`
 }
 
-/** prom-client fills histograms value by value, but these are already counted. */
-function histogramText(name: string, family: MetricSnapshot, labels: Readonly<Record<string, string>>): string {
-  const lines = [`# HELP ${name} ${escaped(family.help)}`, `# TYPE ${name} histogram`]
+/** A series' own labels come first, and win over the common ones. */
+function valueLines(name: string, { series }: MetricSnapshot, common: Labels): string[] {
+  return (series.length > 0 ? series : [{ labels: {}, value: 0 }]).map(
+    ({ labels, value }) => `${name}${labelText({ ...labels, ...common, ...labels })} ${numberText(value)}`
+  )
+}
+
+function histogramLines(name: string, family: MetricSnapshot, labels: Labels): string[] {
+  const lines: string[] = []
   for (const series of family.series) {
     const base = { ...labels, ...series.labels }
     let below = 0
@@ -53,10 +43,14 @@ function histogramText(name: string, family: MetricSnapshot, labels: Readonly<Re
     }
     lines.push(`${name}_sum${labelText(base)} ${series.value}`, `${name}_count${labelText(base)} ${below}`)
   }
-  return `\n${lines.join('\n')}\n`
+  return lines
 }
 
-function labelText(labels: Readonly<Record<string, string>>): string {
+function numberText(value: number): string {
+  return Math.abs(value) === Number.POSITIVE_INFINITY ? `${value > 0 ? '+' : '-'}Inf` : String(value)
+}
+
+function labelText(labels: Labels): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value).replaceAll('"', '\\"')}"`)
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
 }

@@ -96,9 +96,7 @@ export interface ClientArguments {
 }
 
 type ClientMessage =
-  | StoreReply
-  | { readonly kind: 'next' | 'reread' }
-  | { readonly kind: 'give-up' | 'again'; readonly request: number }
+  StoreReply | { readonly kind: 'next' | 'reread' } | { readonly kind: 'give-up' | 'again'; readonly request: number }
 
 interface ClientState {
   readonly args: ClientArguments

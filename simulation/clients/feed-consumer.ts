@@ -12,10 +12,7 @@ export interface FeedConsumerArguments {
 }
 
 type ConsumerMessage =
-  | ChangesPulled
-  | Refused
-  | { readonly kind: 'pull' }
-  | { readonly kind: 'give-up'; readonly request: number }
+  ChangesPulled | Refused | { readonly kind: 'pull' } | { readonly kind: 'give-up'; readonly request: number }
 
 interface ConsumerState {
   readonly args: FeedConsumerArguments

@@ -35,6 +35,24 @@ t.test('metrics: counters, gauges and histograms of two threads → one Promethe
   }
 })
 
+t.test('metrics: odd labels and numbers → the exact text, with histograms last', async t => {
+  const metrics = new MetricRegistry()
+  metrics.histogram('h', 'H', [])
+  metrics.gauge('g', 'two\nlines', { key: '"\\\n', host: 'own' }).set(Number.NEGATIVE_INFINITY)
+  t.strictSame((await prometheusText([metrics.snapshot()], { host: 'a' }, '')).split('\n'), [
+    String.raw`# HELP g two\nlines`,
+    '# TYPE g gauge',
+    String.raw`g{key="\"\\\n",host="own"} -Inf`,
+    '',
+    '# HELP h H',
+    '# TYPE h histogram',
+    'h_bucket{host="a",le="+Inf"} 0',
+    'h_sum{host="a"} 0',
+    'h_count{host="a"} 0',
+    ''
+  ])
+})
+
 t.test('metrics: gauges of two threads → combined as each declares: sum, maximum or minimum', async t => {
   const threads = [3, 8].map(n => {
     const metrics = new MetricRegistry()

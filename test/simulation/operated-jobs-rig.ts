@@ -103,7 +103,6 @@ export class JobRig extends Site {
   }
 
   async metrics(access: Access = fullAccess): Promise<string[]> {
-    await import('prom-client')
     const text = await this.during((await this.#admin()).jobs.metrics(access))
     return [...(text.match(/(?<=^carillon_jobs_)(late|parked|unmeasured).*/gm) ?? [])].sort()
   }

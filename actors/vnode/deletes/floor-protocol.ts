@@ -164,5 +164,4 @@ export function obstaclesIn(reply: Extract<FloorReply, { kind: 'floor-guarded' }
 
 /** Outcome of a change. */
 export type Settlement =
-  | { readonly kind: 'stored'; readonly durability: Durability }
-  | { readonly kind: 'failed'; readonly fault: Fault }
+  { readonly kind: 'stored'; readonly durability: Durability } | { readonly kind: 'failed'; readonly fault: Fault }
