@@ -17,6 +17,8 @@ export interface MachineFacts {
   readonly settings?: Partial<KeptSettings>
   /** Version of the nats-server that the host runs. Missing if it runs none, and in earlier releases. */
   readonly nats_server_version?: string | undefined
+  /** Version of Node, such as `24.1.0`. Missing under Bun and Deno, and in releases up to 0.7.0. */
+  readonly node_version?: string
   /** Releases up to 0.4.0 leave it out. */
   readonly log_damage?: LogDamageFacts
   /** Set while the table takes no writes. Releases up to 0.5.0 leave out this member and the next. */

@@ -1,4 +1,4 @@
-# Runs one part of .ci/run on each supported line of Node. The other workflows call it.
+# Runs one part of .ci/run on three lines of Node. The other workflows call it.
 name: part
 
 on:
@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 24]
+        node: [20, 24, 26]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -23,7 +23,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
   moves         wait for room on a disk
   clients                                                      a fifth of the hosts get under half their share
   deletions                                                    purges or expiry are held up
-  versions      no common wire version                         different releases; an outdated nats-server
+  versions      no common wire version                         different releases; outdated Node or nats-server
   clocks        more than 500 ms apart
   disks         95 %, over high water, or full within a day    85 %, or full within a week
   certificates  expire within 14 days                          within 21 days

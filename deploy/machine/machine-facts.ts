@@ -38,7 +38,9 @@ export function machineFacts(
     },
     address_space_left_bytes: Number.isFinite(addresses) ? addresses : null,
     certificate_expires_ms: certificateExpiresMs,
-    kernel: kernelFacts()
+    kernel: kernelFacts(),
+    // Bun and Deno name the version of Node that they imitate.
+    ...('bun' in process.versions || 'deno' in process.versions ? {} : { node_version: process.versions.node })
   }
 }
 

@@ -14,6 +14,8 @@ const freeInsideBytesMin = 2 ** 30
 const swappedBytesMin = 64 * 2 ** 20
 /** Address space and memory that a host needs to restart a thread. */
 const threadBytes = 2 ** 30
+/** The oldest line of Node that still gets security fixes. */
+const nodeMajorMin = 22
 
 /** What is wrong with one machine. The findings name no hosts. */
 export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NAME'): readonly Finding[] {
@@ -31,7 +33,8 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
     ...fileFindings(machine),
     ...addressFindings(machine),
     ...kernelFindings(machine),
-    ...natsFindings(machine)
+    ...natsFindings(machine),
+    ...nodeFindings(machine)
   ]
 }
 
@@ -102,4 +105,9 @@ function natsFindings({ nats_server_version: version }: MachineFacts): Finding[]
     what: `nats-server ${version} is outdated`,
     why: 'other users of its machine can stop it'
   })
+}
+
+function nodeFindings({ node_version: version }: MachineFacts): Finding[] {
+  if (!version || Number.parseInt(version, 10) >= nodeMajorMin) return []
+  return found('node_outdated', { what: `Node ${version} is outdated`, why: 'it gets no more security fixes' })
 }

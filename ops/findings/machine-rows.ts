@@ -144,6 +144,12 @@ export const machineRows = {
     cause: 'later versions have fixed this',
     remedy: 'run carillon setup as the host’s user, or name a current server in nats.server; then restart the host'
   }),
+  node_outdated: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'Carillon works on it, but flaws in Node stay open',
+    remedy: 'install Node 24 or later, then restart the host, or the program that has opened the store'
+  }),
   // Only the doctor finds the rest, on a machine where no host runs.
   configuration: checkRow({
     severity: 'problem',

@@ -333,6 +333,18 @@ t.test('doctor: a host here would run an outdated nats-server → a warning', as
   t.ok(shortOf({ local: await localFacts(undefined) }).includes('warning nats_server_outdated'))
 })
 
+t.test('doctor: hosts on Node 20, 22 and 26, and one that does not say → a warning names the first', async t => {
+  const running = (version: string) => ({ machine: { ...machine, node_version: version } })
+  const cluster = clusterWith({ checkups: { a: running('20.20.2'), b: running('22.2.0'), c: running('26.0.0') } })
+  t.same(shortOf({ cluster }), ['warning node_outdated a'])
+})
+
+t.test('doctor: a host here would run this Node → a warning only if it is Node 20', async t => {
+  const here = await localFacts(undefined)
+  t.equal(here.machine.node_version, process.versions.node)
+  t.equal(shortOf({ local: here }).includes('warning node_outdated'), process.version.startsWith('v20.'))
+})
+
 t.test('doctor: a taken port here → a problem without a cluster, a warning if one answers', async t => {
   const taken = { ...local, ports: ['port 7070 (HTTP, --http-port) is taken by another program'] }
   const silent = { code: 'unavailable', error: 'no server answers' }

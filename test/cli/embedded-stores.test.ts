@@ -137,7 +137,9 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       t.equal(await valueOf('third'), 3)
       fits(t, await carillon(data, ['set', 'third', large + large]), { status: 1, err: /limit 40000/ })
       fits(t, await carillon(data, ['status']), { status: 0, out: /1 of 1 up/ })
-      t.notMatch((await carillon(data, ['doctor'])).out, /add .*hosts/)
+      const doctor = await carillon(data, ['doctor'])
+      t.notMatch(doctor.out, /add .*hosts/)
+      t.equal(/^warning .*Node [\d.]+ is outdated/m.test(doctor.out), process.version.startsWith('v20.'))
       fits(t, await carillon(data, ['backup', cuts, '--incremental']), { status: 0, out: /3 records.*; 2 read/ })
     })
 

@@ -171,7 +171,7 @@ const troubles: Readonly<Record<string, Trouble>> = {
         memory: { bytes: 2 * gb, available_bytes: gb / 8, swapped_bytes: gb },
         open_files: { limit: 1_024, used: 9 }
       },
-      { kernel: { waiting_connections_max: 9, commit_left_bytes: null }, nats_server_version: '2.10.4' }
+      { kernel: { waiting_connections_max: 9, commit_left_bytes: null }, nats_server_version: '2.10.4', node_version: '20.15.0' }
     ],
     checkups: [
       { limited: 3, autoscaler_stuck: 'no host starts', uncompared: [{ peer: 'b', partition: 1, ms: 9e6 }] },
