@@ -33,7 +33,7 @@ and all problems and warnings as findings. Some, such as parked jobs, change nei
 
 --json prints {cluster, epoch, healthy, reasons: [{code, severity, host, detail}], findings, partitions, replicas,
 fewest_reachable_replicas, partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Reasons have
-further members by their code: see docs/troubleshooting.md#health. Each host has clock_offset_ms (positive:
+further members by their code: see docs/findings.md#reasons. Each host has clock_offset_ms (positive:
 ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes, data_free_bytes and data_saved_bytes.
 If the cluster has something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
 

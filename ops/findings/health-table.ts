@@ -1,7 +1,8 @@
 // The table of health has one row for each code. `carillon status`, `carillon wait`, the doctor and the console take severities,
 // causes and remedies only from here, so it runs in a browser, too.
 //
-// To add a code, write its row, and call `reasonOf` in `clusterHealthOf` or `found` in a check.
+// To add a code, write its row, and call `reasonOf` in `clusterHealthOf` or `found` in a check. Then give it a meaning in
+// ops/findings-document.ts. After any change of a row, build, and run node build/ops/findings-document.js.
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRows } from './check-rows.ts'
 import type { Finding } from './finding.ts'

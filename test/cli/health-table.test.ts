@@ -8,6 +8,7 @@ import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { type ClusterFacts, clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { type HealthCode, type HealthReason, healthTable, reasonOf, rowOf } from '../../ops/findings/health-table.ts'
+import { findingsDocument } from '../../ops/findings-document.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { fits } from '../patterns.ts'
 import { TestCluster } from './test-cluster.ts'
@@ -128,7 +129,12 @@ const reasons: Readonly<Record<HealthCode, HealthReason>> = {
 }
 
 const assurance = /every key can (?:still )?be read and written/
-const manual = readFileSync(new URL('../../../docs/troubleshooting.md', import.meta.url), 'utf8')
+const manual = readFileSync(new URL('../../../docs/findings.md', import.meta.url), 'utf8')
+
+t.test('docs/findings.md → is current, and has every code; if not, run node build/ops/findings-document.js', async t => {
+  t.equal(manual, findingsDocument())
+  t.same(manual.match(/(?<=^\| `)\w+/gm)?.sort(), Object.keys(healthTable).sort())
+})
 
 for (const reason of Object.values(reasons)) {
   const { code, detail } = reason
@@ -240,7 +246,10 @@ t.test('each finding of the table → status, the doctor and the console give it
     const shown = consoleOf(trouble).concerns.map(({ code, level }) => `${code} ${level}`)
     t.same(ofFindings(await jsonOf(trouble, 'status')), ofFindings(doctor), name)
     t.same(shown.sort(), ofFindings(doctor), name)
-    for (const { code } of doctor.findings) covered.add(code)
+    for (const { code, severity } of doctor.findings) {
+      covered.add(code)
+      t.ok(new RegExp(`^\\| \`${code}\` \\|[^|]* ${severity} `, 'm').test(manual), `the manual has ${code} as a ${severity}`)
+    }
   }
   t.same([...covered].sort(), Object.keys(healthTable).sort())
 })
