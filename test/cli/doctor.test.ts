@@ -370,7 +370,12 @@ t.test(
     t.equal(await run(json, 'doctor', '--json'), 1)
     fits(t, JSON.parse(json.out), {
       ok: false,
-      findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }, { code: 'quorum_at_risk' }, { code: 'not_checked' }]
+      findings: [
+        { severity: 'problem', code: 'host_away', hosts: ['b'] },
+        { code: 'quorum_at_risk' },
+        { code: 'not_checked' },
+        ...(process.version.startsWith('v20.') ? [{ code: 'node_outdated', hosts: [] }] : [])
+      ]
     })
   }
 )
