@@ -96,7 +96,7 @@ export class DiskWatch {
     const figures = { bytes: sample.bytes, free: sample.freeBytes, kept: Math.ceil(keptFreeBytes(highWater, sample.bytes)) }
     if (!this.isOver) log.info(figures, 'the disk has room again, and clients may write')
     else if (before.fullShare === 0)
-      log.error(figures, 'the disk is above its high-water mark, so clients may only read and delete: free space or add hosts')
+      log.error(figures, 'the disk is above its high-water mark, so new values may be refused: free space or add hosts')
     if (this.blocksPuts && !before.blocksPuts)
       log.error(
         figures,

@@ -9,7 +9,7 @@ export function diskFindings(disk: DiskFacts): Finding[] {
   const { bytes, used_bytes: used, full_in_seconds: seconds, growth } = disk
   if (bytes === 0) return []
   const what = `the disk is ${Math.floor((100 * used) / bytes)} % full, ${bytesText(bytes - used)} are free`
-  const why = 'that is above the high-water mark (storage.highWater), so clients may only read and delete'
+  const why = 'that is above the high-water mark (storage.highWater), so new values may be refused'
   const refusing = found('disk_high_water', { what, why }, disk)
   const pace = growth === undefined ? 'its recent pace' : `the pace of the last ${durationText(growth.observed_seconds)}`
   return [

@@ -4,6 +4,7 @@ import { below, checkRow, from } from './health-row.ts'
 /** Number of files that a host should be able to open. Each connection counts as one. */
 const openFilesMin = 4_096
 const day = 86_400
+const fullDiskPage = 'docs/troubleshooting.md#free-a-full-disk'
 
 /** More hosts help only if the host's own files take most of the disk. */
 function roomRemedy({ used_bytes: used, data_bytes: own = used }: DiskFacts): string {
@@ -16,14 +17,14 @@ export const machineRows = {
     severity: ({ refuses_writes: refusesWrites }) => refusesWrites && 'problem',
     mayRefuse: true,
     cause: 'the rest of the disk is kept for deletes and repair',
-    remedy: disk => `${roomRemedy(disk)}: clients can write again once there is room`
+    remedy: disk => `${roomRemedy(disk)}: writes resume once there is room; see ${fullDiskPage}`
   }),
   /** Once it has no room at all, there is also the reason `no_room`. The alert `CarillonDiskFills` has the lower share. */
   disk_full: checkRow<DiskFacts>({
     severity: ({ bytes, used_bytes: used }) => from({ warning: 0.85, problem: 0.95 }, used / bytes),
     mayRefuse: false,
     cause: 'a full disk refuses writes',
-    remedy: disk => `${roomRemedy(disk)}: writes are refused once it is full`
+    remedy: disk => `${roomRemedy(disk)}: writes are refused once it is full; see ${fullDiskPage}`
   }),
   disk_filling: checkRow<DiskFacts>({
     severity: ({ full_in_seconds: seconds }) => below({ warning: 7 * day, problem: day }, seconds ?? Infinity),
@@ -32,8 +33,8 @@ export const machineRows = {
     remedy({ growth }) {
       const { used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
       return typeof all === 'number' && typeof own === 'number' && all > 2 * own
-        ? 'other files grow faster than the host’s own: find what else writes to that disk, and stop it'
-        : 'free space, enlarge the disk, or add hosts: writes are refused once it is full'
+        ? `other files grow faster than the host’s own: find what else writes to that disk, and stop it; see ${fullDiskPage}`
+        : `free space, enlarge the disk, or add hosts: writes are refused once it is full; see ${fullDiskPage}`
     }
   }),
   free_in_files: checkRow<{ host: string }>({

@@ -75,7 +75,9 @@ t.test('disks → whether they last the night, and which host needs space', asyn
   }
   t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /known after ten minutes/)
   const refusing = diskConcerns([{ ...historyOf({ host: 'a', share: 0.9 }), disk_refuses_writes: true }])
-  fits(t, refusing, [{ level: 'bad', title: /^a: the disk is 90 % full/, cause: /only read and delete/ }])
+  fits(t, refusing, [
+    { level: 'bad', title: /^a: the disk is 90 % full/, cause: /new values may be refused/, next: /#free-a-full-disk/ }
+  ])
 })
 
 t.test('limits: requests of a client are refused → the host is named as long as that lasts', async t => {
