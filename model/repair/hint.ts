@@ -45,7 +45,7 @@ export function keyOfHint(hintKey: Key): Key {
  */
 export function standInIdOf(vnode: VnodeId): VnodeId {
   if (epochOf(vnode) >= standInEpochs)
-    throw new RangeError(`epoch ${epochOf(vnode)} has no stand-in id: use an epoch below ${standInEpochs}`)
+    throw new RangeError(`epoch ${epochOf(vnode)} has no fallback id: use an epoch below ${standInEpochs}`)
   return vnode + standInEpochs
 }
 

@@ -18,7 +18,7 @@ export function stepText({ step, host }: SpanShown): string {
 /** Additional remarks on a step; '' if there are none. */
 export function noteOf({ role, hedge, trouble, ms }: SpanShown): string {
   const notes = [
-    role === 'fallback' ? 'stands in' : role === 'joining' ? 'joining' : '',
+    role === 'fallback' || role === 'joining' ? role : '',
     hedge ? 'asked as others were slow' : '',
     trouble === '' && ms === null ? 'no answer' : trouble
   ]
