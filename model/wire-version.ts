@@ -23,8 +23,9 @@ export interface WireRange {
  * 19: an operator can end all lists of changes, and new clusters have teams, so they never use an earlier version.
  * 20: the steps of a floor name what they apply to, and a consistent read says whether its value had expired. Hosts of an earlier
  * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
+ * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
  */
-export const wireRange: WireRange = Object.freeze({ least: 3, most: 21 })
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 22 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4
