@@ -76,12 +76,17 @@ function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefine
 function stay(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
   if (self.standing === 'drained')
     return fault('bad_request', `${self.name} has already given up its place on the ring and can no longer stay`)
-  if (self.standing !== 'leaving') return undefined
-  if (isStartedByPlan(state, self))
+  if (self.standing === 'leaving' ? isStartedByPlan(state, self) : awaitsPlannedLeave(state, self))
     return fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`)
+  if (self.standing !== 'leaving') return undefined
   takeRingEvent(state, { kind: 'stay' }, context)
   publish(state, context)
   return undefined
+}
+
+function awaitsPlannedLeave(state: GossipState, self: Member): boolean {
+  const plan = planIn(ringRowsOf(state))?.plan
+  return plan?.isCommitted === true && plan.changes.some(({ kind, uid }) => kind === 'leave' && uid === self.uid)
 }
 
 /** Whether the current plan started this host's change. */

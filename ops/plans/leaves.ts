@@ -60,5 +60,5 @@ export function whyNotLeaves(
 
 export const othersStaged = fault(
   'bad_request',
-  'other changes are staged, and would begin too: look at them with carillon plan, and commit or abort them first'
+  'changes are staged already: look at them with carillon plan, then run carillon commit or carillon abort'
 )

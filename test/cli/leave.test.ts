@@ -56,7 +56,7 @@ t.test('leave: another operator has staged a change → it counts, and is neithe
   const { site, leave, staged } = sixHosts()
   await site.admin('h2', 'plan.stage', { change: 'leave', host: 'h6' })
   fits(t, await leave('h3 h4 h5'), { status: 1, err: /only 2 hosts/ })
-  fits(t, await leave('h4 h5 --now'), { status: 1, err: /other changes are staged/ })
+  fits(t, await leave('h4 h5 --now'), { status: 1, err: /changes are staged already/ })
   t.same(await staged(), ['h6'])
   fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; kept by h2/ })
   fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /further changes \(leave h6\)/ })
@@ -67,7 +67,7 @@ t.test('leave: another operator stages at the same moment → nothing begins, an
   const { site } = sixHosts()
   const leaves = site.admin('h1', 'plan.leave', { hosts: ['h4', 'h5'], commit: true })
   const other = site.admin('h1', 'plan.stage', { change: 'leave', host: 'h6' })
-  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*other changes are staged/ })
+  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*changes are staged already/ })
   await other
   fits(t, await site.admin('h1', 'plan', { brief: true }), { plan: { state: 'staged' } })
 })
@@ -79,4 +79,12 @@ t.test('leave: the disks lack room for all leaves → --now stages nothing, unle
   fits(t, await leave('h4 h5 h6 --now'), { status: 1, err: /add --ignore-room.*storage_full/ })
   t.equal(await staged(), undefined)
   fits(t, await leave('h4 h5 h6 --now --ignore-room'), { status: 0, out: /^plan of 3 changes, under way/ })
+})
+
+t.test('leave: --abort for one host that waits for its turn in a plan → refused, since it would not stay', async t => {
+  const { site, leave } = sixHosts()
+  await leave('h1 h5 h6 --now')
+  fits(t, await site.admin('h1', 'leave', { host: 'h1', order: 'tell' }), { stands: 'up' })
+  fits(t, await leave('h1 --now --abort'), { status: 1, err: /h1 is leaving as part of a plan: run carillon abort/ })
+  fits(t, await leave('h2 --now --abort'), { status: 0, out: 'h2 stays\n' })
 })
