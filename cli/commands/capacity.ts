@@ -200,10 +200,12 @@ function callerAdvice(estimate: CapacityEstimate): string[] {
   const { plan, hosts, host, decidedBy } = estimate
   const cores = usableCores(plan.caller, plan.hostCpu)
   const fewer = hostsIfAskingOwners(estimate) ?? hosts
-  const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count.`
+  const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count. The setting http.threadsPort lets more threads serve it, which this estimate leaves out.`
+  const noTeams = 'The CPU was measured with teams. Without them a request costs more, so plan for more hosts.'
   const forwarded = `${Math.round(100 * host.forwarded)} % of the requests are forwarded to an owner of their key.`
   return [
     ...(decidedBy === 'cpu' && cores < plan.hostCpu ? [oneThread] : []),
+    ...(plan.placement === 'spread' && hosts > plan.n ? [noTeams] : []),
     ...(fewer < hosts ? [`${forwarded} Callers that ask the owners need ${counted(fewer, 'host')}: see --caller.`] : [])
   ]
 }

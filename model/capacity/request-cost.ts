@@ -45,7 +45,9 @@ export function forwardedShare(routing: Routing): number {
  * @param replicaWork the work of its replicas, relative to N=3 and R=2
  */
 export function requestCost(routing: Routing, replicaWork = 1): number {
-  return measuredCosts.base[routing.caller] * replicaWork + forwardedShare(routing) * measuredCosts.hop
+  const cost = measuredCosts.base[routing.caller] * replicaWork + forwardedShare(routing) * measuredCosts.hop
+  // Their base is that of a large cluster. In a small one, asking the owners costs no more than asking any host.
+  return asksOwners(routing.caller) ? Math.min(cost, requestCost({ ...routing, caller: 'nats' }, replicaWork)) : cost
 }
 
 /** How many of a host's cores these callers can keep busy. A host has only one api thread. */

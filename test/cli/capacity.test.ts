@@ -155,6 +155,14 @@ t.test('capacity: a large load → it assumes plain NATS, and says what callers 
   t.strictSame(await adviceFor('client'), [false, false])
 })
 
+t.test('capacity: small loads → callers that ask the owners never need more hosts than plain NATS', async t => {
+  for (let rate = 4_000; rate <= 30_000; rate += 2_000) {
+    const hostsFor = async (caller: string) =>
+      (await answerTo('--keys', '1M', '--host-cpu', '2', '--reads-per-second', `${rate}`, '--caller', caller)).hosts
+    t.ok((await hostsFor('client')) <= (await hostsFor('nats')), `${rate} a second`)
+  }
+})
+
 t.test('quantities: a decimal point before a scale → exactly the number that its digits name', async t => {
   const hundredths = Array.from({ length: 10_000 }, (_, at) => at)
   for (const [letter, scale] of Object.entries({ k: 10, M: 1e4, G: 1e7, T: 1e10 }))
