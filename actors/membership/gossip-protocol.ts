@@ -36,6 +36,8 @@ export interface SeenMember extends Member {
   readonly isReplaced: boolean
   /** Whether an operator has declared it dead. It will be removed when others have its data. */
   readonly isRemoving: boolean
+  /** Whether this host has heard that it stops cleanly, and has not seen it start since. */
+  readonly isStopping?: boolean
 }
 
 /** The state that survives a restart of the host. */

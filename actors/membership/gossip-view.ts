@@ -77,7 +77,11 @@ function seenMembers(state: GossipState, context: GossipContext): SeenMember[] {
     const isReplaced = duplicates.has(member.name) && successorOf(member, members) !== undefined
     const isBack = isSelf ? isSelfBack(state, context) : (heard?.backUntilMs ?? 0) > now
     const isRemoving = removed.has(member.uid)
-    return { ...member, seenState: seenStateOf(member, isReplaced), isBack, isDirect: isDirect(heard), isReplaced, isRemoving }
+    // The row alone does not tell: a host that crashes while it starts is aside, too.
+    const absence = state.absences.get(member.uid)
+    const isStopping = absence?.isPlanned === true && absence.incarnation === member.incarnation
+    const seenState = seenStateOf(member, isReplaced)
+    return { ...member, seenState, isBack, isDirect: isDirect(heard), isReplaced, isRemoving, isStopping }
   })
 }
 

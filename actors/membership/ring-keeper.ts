@@ -286,6 +286,7 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
     ...(member.isWaiting === true ? { isWaiting: true } : {}),
     ...(hold && member.isWaiting === true && { waitsForRoomAt: (hosts.find(each => each.uid === hold.uid) ?? member).name }),
     ...(size && { disk: { dataBytes, ...size } }),
+    ...(member.isStopping === true && { isStopping: true }),
     ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})
   }
 }

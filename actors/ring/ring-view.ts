@@ -47,6 +47,8 @@ export interface HostView {
   readonly disk?: DiskSize & { readonly dataBytes: number }
   /** Whether it is starting, stopping or bypassed. It still gets writes as a replica, but no request that other hosts can answer. */
   readonly isAside?: boolean
+  /** Set from when this host hears of its clean stop until it starts again. It only changes how its absence is described. */
+  readonly isStopping?: boolean
   /** Set while its disk is slow or hangs, or its network is slow. */
   readonly degraded?: DegradedMark
   /** Whether it is aside only because it is degraded. */

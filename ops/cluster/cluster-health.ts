@@ -133,8 +133,10 @@ export function roomReasons(
   return [reasonOf('no_room', null, { full, partitions, of: owners.length, ...(blocking.length > 0 && { blocking }) })]
 }
 
-export function awayReasons({ name, state }: { readonly name: string; readonly state: string }): HealthReason[] {
-  return state === 'down' || state === 'suspect' ? [reasonOf('host_away', name, { state })] : []
+export function awayReasons(host: Pick<HostView, 'name' | 'isStopping'> & { readonly state: string }): HealthReason[] {
+  const { name, state, isStopping } = host
+  if (state !== 'down' && state !== 'suspect') return []
+  return [reasonOf('host_away', name, { state, ...(isStopping === true && { stopped: true }) })]
 }
 
 function degradedReasons({ name, degraded }: HostView): HealthReason[] {

@@ -13,6 +13,7 @@ import { answered, askHost } from '../host-questions.ts'
 import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
 import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
+import { unreportedText } from './host-strain.ts'
 import { lagsOf } from './replication.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
@@ -188,7 +189,7 @@ type HostReport = HostReadiness & {
 const silent: HostReadiness = Object.freeze({
   ready: false,
   serves: false,
-  missing: ['it does not report whether it answers requests']
+  missing: [unreportedText]
 })
 
 /** Hosts that join are asked too, since writes need room on future owners. */

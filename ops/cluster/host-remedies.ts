@@ -15,6 +15,9 @@ export interface HostOutline {
 export interface ClusterOutline extends Outlook {
   readonly hosts: readonly HostOutline[]
   readonly hosts_needed?: number
+  readonly health?: {
+    readonly reasons: readonly { readonly code: string; readonly host: string | null; readonly stopped?: true }[]
+  }
 }
 
 type Hosts = Pick<ClusterOutline, 'hosts' | 'hosts_needed'>

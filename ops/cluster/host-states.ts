@@ -1,5 +1,5 @@
 // What the states of hosts mean, for the commands and the console. It runs in a browser, too.
-import type { HostOutline } from './host-remedies.ts'
+import type { ClusterOutline, HostOutline } from './host-remedies.ts'
 
 export const isUp = ({ state }: Pick<HostOutline, 'state'>): boolean =>
   state === 'up' || state === 'leaving' || state === 'joining'
@@ -9,8 +9,11 @@ export function awayNames(hosts: readonly HostOutline[]): string[] {
   return hosts.filter(isAway).map(({ name }) => name)
 }
 
-interface Reasoned {
-  readonly health?: { readonly reasons: readonly { readonly code: string; readonly host: string | null }[] }
+type Reasoned = Pick<ClusterOutline, 'health'>
+
+/** Whether a host is away after a clean stop. */
+export function hasStopped(name: string, { health }: Reasoned): boolean {
+  return health?.reasons.some(({ host, stopped }) => host === name && stopped === true) === true
 }
 
 /** The state for a table: `degraded` instead of `up` if the host's disk or network is slow. Early releases report no health. */

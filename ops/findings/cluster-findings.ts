@@ -5,7 +5,7 @@ import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayReasons, clockReasons, roomReasons } from '../cluster/cluster-health.ts'
 import { holdRemedy, holdText } from '../cluster/deletion-holds.ts'
-import { awayNames, isAway, isUp } from '../cluster/host-states.ts'
+import { awayNames, hasStopped, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
 import { entryFindings } from './entry-findings.ts'
@@ -74,7 +74,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...clusterReasons(facts)
       .flatMap(reason => withoutStall(reason, checkup?.hosts ?? []))
       .flatMap(reason => reasonFindings(reason, about))
-      .map(finding => withSilence(finding, about.hosts, silent)),
+      .map(finding => withSilence(finding, about, silent)),
     ...silentFindings(about, silent),
     ...riskFindings(ring, about.hosts),
     ...zoneFindings(ring, about.hosts),
@@ -120,9 +120,10 @@ function dividingFindings({ name, state, waiting, dividing_share: share }: HostS
 }
 
 /** A silent host that the cluster considers down is reported once, with the more precise reason. */
-function withSilence(finding: Finding, hosts: readonly HostShown[], silent: readonly SilentHost[]): Finding {
-  const host = finding.code === 'host_away' ? hosts.find(({ name }) => name === finding.hosts[0]) : undefined
-  const why = host && silent.find(({ server }) => addressIn(server) === addressIn(host.nats))?.why
+function withSilence(finding: Finding, about: ClusterShown, silent: readonly SilentHost[]): Finding {
+  const host = finding.code === 'host_away' ? about.hosts.find(({ name }) => name === finding.hosts[0]) : undefined
+  if (host === undefined || hasStopped(host.name, about)) return finding
+  const why = silent.find(({ server }) => addressIn(server) === addressIn(host.nats))?.why
   return why === undefined ? finding : { ...finding, detail: why }
 }
 

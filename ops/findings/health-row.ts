@@ -31,6 +31,8 @@ export interface ReasonRow<Members> extends Row {
   readonly detail: (members: Members) => string
   /** The same with the name of the host, if `NAME: detail` does not read well. */
   readonly named?: (host: string, detail: string, members: Members) => string
+  /** Replaces `cause` if the members tell more. */
+  readonly knownCause?: (members: Partial<Members>) => string | undefined
   /** As in `CheckRow`. Hosts of 0.6.0 and earlier send no members. */
   readonly remedy: string | ((reason: Partial<Members> & { readonly host: string | null }, cluster: ClusterOutline) => string)
   /** The hosts whose absence explains it, if that can be its cause. */

@@ -4,7 +4,8 @@ import { type DegradedMark, degradedText } from '../../model/membership/disk-hea
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
-import { awayNames, isUp } from '../cluster/host-states.ts'
+import { awayNames, hasStopped, isUp } from '../cluster/host-states.ts'
+import { strainOf } from '../cluster/host-strain.ts'
 import { healingText } from '../plans/healing-text.ts'
 import { reasonRow } from './health-row.ts'
 
@@ -12,6 +13,25 @@ const roomPage = 'docs/growing.md#room-on-the-disks'
 
 const is = (host: string, detail: string): string => `${host} is ${detail}`
 const allAway = (_: object, { hosts }: ClusterOutline): string[] => awayNames(hosts)
+
+/** What `host_unready` says if load may be its cause. A restart would only add to the load of the other hosts. */
+const strainWords = {
+  overloaded: {
+    detail: 'overloaded',
+    cause: 'more requests arrive than can be served, so some are refused or time out',
+    remedy: 'send fewer requests, or add cores or hosts: this ends by itself once the load falls'
+  },
+  late: {
+    detail: 'not answering in time',
+    cause: 'test requests time out, because of an overload or because something hangs',
+    remedy: 'if the CPU or the disk is busy, send fewer requests, or add cores or hosts. If both are idle, look at the log'
+  }
+}
+
+function strained(missing: readonly string[] | undefined): (typeof strainWords)['late'] | undefined {
+  const strain = strainOf(missing)
+  return strain && strainWords[strain]
+}
 
 /** The rows of the table of health for `health.reasons` of `/api/v1/cluster`. Each of them keeps a cluster from being healthy. */
 export const reasonRows = {
@@ -62,13 +82,16 @@ export const reasonRows = {
     remedy: ({ dc = 'NAME' }) =>
       `complete that with carillon remove --datacenter ${dc}; until it has handed its data over, its hosts have to run`
   }),
-  host_away: reasonRow<{ state: 'down' | 'suspect' }>({
+  /** `stopped` is set if the host that answers has heard of a clean stop. */
+  host_away: reasonRow<{ state: 'down' | 'suspect'; stopped?: true }>({
     severity: 'problem',
     mayRefuse: false,
     holdsStop: true,
-    detail: ({ state }) => (state === 'down' ? 'down' : 'does not answer and may be down'),
-    named: (host, detail, { state }) => (state === 'down' ? is(host, detail) : `${host} ${detail}`),
+    detail: ({ state, stopped }) =>
+      stopped ? 'down after a clean stop' : state === 'down' ? 'down' : 'does not answer and may be down',
+    named: (host, detail, { state, stopped }) => (stopped || state === 'down' ? is(host, detail) : `${host} ${detail}`),
     cause: 'the other hosts get no answer: a process has ended or hangs, or the network is cut',
+    knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
     remedy({ host }, cluster) {
       const member = cluster.hosts.find(({ name }) => name === host)
       return member === undefined ? 'start this host again, or leave it out of --servers' : awayRemedy(cluster, member)
@@ -98,9 +121,13 @@ export const reasonRows = {
     severity: 'problem',
     mayRefuse: true,
     holdsStop: true,
-    detail: ({ missing }) => missing.join('; '),
+    detail: ({ missing }) =>
+      strained(missing)?.detail ?? `${missing[0]}${missing.length > 1 ? ` (and ${missing.length - 1} more in its /readyz)` : ''}`,
+    named: (host, detail, { missing }) => (strained(missing) ? is(host, detail) : `${host}: ${detail}`),
     cause: 'its process runs, but its own test requests fail',
-    remedy: 'follow its other findings; if it has none, look at its log, and restart it if this stays'
+    knownCause: ({ missing }) => strained(missing)?.cause,
+    remedy: ({ missing }) =>
+      strained(missing)?.remedy ?? 'follow its other findings; if it has none, look at its log, and restart it if this stays'
   }),
   actor_crashing: reasonRow<{ actor: string; error: string }>({
     severity: 'problem',
@@ -194,7 +221,8 @@ export function awayRemedy(
   host: HostOutline,
   called: Pick<HostOutline, 'name' | 'zone'> = host
 ): string {
-  if (host.state === 'suspect') return 'it may only be slow: look again in a few seconds'
+  const isStopped = hasStopped(host.name, cluster)
+  if (host.state === 'suspect') return isStopped ? 'start it again' : 'it may only be slow: look again in a few seconds'
   const { name, zone } = called
   const { successor } = host
   if (successor !== undefined)
@@ -207,7 +235,7 @@ export function awayRemedy(
     cost === undefined
       ? `run carillon remove ${name}${host.partitions === 0 ? '' : `, or ${replacing}`}`
       : `${replacing}; or run carillon remove ${name} --accept-loss, which ${cost}`
-  return `start it again, or restart it if it hangs. Only if it will never return: ${ways}`
+  return `start it again${isStopped ? '' : ', or restart it if it hangs'}. Only if it will never return: ${ways}`
 }
 
 /** A commit carries out all staged changes, and nothing can be staged while a plan runs. */

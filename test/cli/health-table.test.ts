@@ -277,3 +277,18 @@ t.test('a newcomer is held back → a problem in place of the warning for a spar
   fits(t, (await jsonOf(held, 'doctor')).findings, [{ code: 'join_lacks_room' }])
   t.match(await printed(held, 'wait'), /it is safe/)
 })
+
+t.test('a clean stop and an overload → status and the doctor name them, and advise no restart', async t => {
+  const trouble = {
+    hosts: [{}, { state: 'down' }],
+    reasons: [
+      reasonOf('host_away', 'b', { state: 'down', stopped: true }),
+      reasonOf('host_unready', 'a', { missing: ['gets fail on data-0: overloaded', 'puts fail on data-0: overloaded'] })
+    ]
+  }
+  for (const text of [await printed(trouble, 'status'), await printed(trouble, 'doctor')]) {
+    t.match(text, /b(?::| is) down after a clean stop$/m)
+    t.match(text, /a(?::| is) overloaded$/m)
+    t.notMatch(text, /restart/)
+  }
+})

@@ -298,19 +298,23 @@ t.test(
         cluster.host('h3').tells({ kind: 'publish' })
         cluster.run(1_000)
       }
+      const isStopping = () => cluster.host('h1').view.find(({ name }) => name === 'h3')?.isStopping
       expect('nothing after a start', [])
       cluster.kill('h3')
       expect('warn a host is down: h3')
+      t.equal(isStopping(), false)
       cluster.start('h3')
       expect('info a host is back: h3')
 
       announceStop()
       cluster.network.partition([['h3'], ['h1', 'h2', 'h4']])
       expect('info a host is stopping cleanly: h3')
+      t.equal(isStopping(), true)
       cluster.kill('h3')
       cluster.network.heal()
       cluster.start('h3')
       expect('info a host is back: h3')
+      t.equal(isStopping(), false)
 
       cluster.kill('h3')
       cluster.until(() => cluster.running.every(({ name }) => cluster.stateOf(name, 'h3') === 'suspect'), 5_000)
