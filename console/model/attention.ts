@@ -1,7 +1,8 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
-import { awayNames } from '../../ops/cluster/host-states.ts'
+import { awayNames, hasStopped } from '../../ops/cluster/host-states.ts'
+import { type Strain, strainOf } from '../../ops/cluster/host-strain.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -76,6 +77,7 @@ export function healthOf(
   const reasons = withoutBlockedJoins(cluster).filter(({ code }) => code !== 'host_away')
   const isEffect = (reason: HealthReason): boolean => causesOf(reason, cluster).length > 0
   const joins = reasons.filter(reason => isJoin(reason, cluster))
+  const strained = reasons.filter(reason => strainIn(reason) !== undefined)
   const ofReason = (reason: HealthReason): Concern => concernOf(reason, cluster, changes)
   const ofFinding = (finding: Finding): Concern => ({ ...findingConcern(finding), isMinor: finding.severity === 'warning' })
   const effects = worstFirst([
@@ -83,7 +85,8 @@ export function healthOf(
     ...current.filter(finding => finding.caused_by !== undefined).map(ofFinding)
   ])
   const separate = [
-    ...reasons.filter(reason => !isEffect(reason) && !joins.includes(reason)).map(ofReason),
+    ...asOneStrain(strained, strained.map(ofReason)),
+    ...reasons.filter(reason => !isEffect(reason) && !joins.includes(reason) && !strained.includes(reason)).map(ofReason),
     ...asOneJoin(joins.map(ofReason)),
     ...healingConcerns(cluster),
     ...planConcerns(cluster),
@@ -92,7 +95,9 @@ export function healthOf(
   ]
   const [outage, ...formers] = awayConcerns(cluster, changes)
   const folded = outage === undefined ? effects : [{ ...outage, effects }]
-  const concerns = worstFirst([...folded, ...formers, ...separate])
+  // As in the first sentence, refused writes matter more than an outage that leaves every quorum.
+  const urgent = reasons.some(({ code }) => code === 'no_quorum') ? [] : separate.filter(({ code }) => code === 'no_room')
+  const concerns = worstFirst([...urgent, ...folded, ...formers, ...separate.filter(concern => !urgent.includes(concern))])
   const troubles = [...polled, ...others.flatMap(({ code }) => (code === undefined ? [] : { code }))]
   const level = worstFirst(concerns.filter(({ isMinor = false }) => !isMinor))[0]?.level ?? 'good'
   return { level, sentence: sentenceOf(cluster, concerns.length, troubles), concerns }
@@ -167,9 +172,10 @@ function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonl
     hosts,
     title: detail,
     since: host === null || code !== 'host_away' ? undefined : awaySince(changes, host),
-    cause: sentence(causeOf(reason)),
+    cause: sentence(rowOf(reason).knownCause?.(reason) ?? causeOf(reason)),
     next: sentence(remedyOf(reason, cluster)),
-    ...(code === 'host_away' ? replacingLink(cluster, host) : linkOf(code, hosts))
+    ...(code === 'host_away' ? replacingLink(cluster, host) : linkOf(code, hosts)),
+    ...(strainIn(reason) && { link: ['#/load', 'Show the load'] as const })
   }
 }
 
@@ -199,9 +205,27 @@ function asOneJoin(parts: readonly Concern[]): readonly Concern[] {
   return [{ ...parts[0]!, hosts, title: `${listed(hosts, namesShown)} are still joining`, parts }]
 }
 
-/** If more hosts than this are away, a title only counts them. */
-const awayNamedMax = 4
+/** With more hosts than this, a title only counts them. */
+const namedMax = 4
 const namesShown = 8
+
+export function strainIn(reason: HealthReason): Strain | undefined {
+  return reason.code === 'host_unready' ? strainOf(reason.missing) : undefined
+}
+
+/** Hosts under strain are one concern, since they share their load. @param parts the concern of each reason */
+function asOneStrain(reasons: readonly HealthReason[], parts: readonly Concern[]): readonly Concern[] {
+  if (parts.length < 2) return parts
+  const clearest = parts[reasons.map(strainIn).indexOf('overloaded')] ?? parts[0]!
+  return [{ ...clearest, hosts: parts.flatMap(part => part.hosts), title: strainTitle(reasons), parts }]
+}
+
+function strainTitle(reasons: readonly HealthReason[]): string {
+  if (reasons.length === 1) return reasons[0]!.detail
+  const who = reasons.length > namedMax ? `${reasons.length} hosts` : listed(reasons.flatMap(({ host }) => host ?? []))
+  const strains = new Set(reasons.map(strainIn))
+  return `${who} are ${strains.size > 1 ? 'overloaded or slow' : strains.has('late') ? 'not answering in time' : 'overloaded'}`
+}
 
 /** Hosts that are away are one concern. Former identities follow it, since they cannot be started again. */
 function awayConcerns(cluster: ClusterShown, changes: readonly HostChange[]): Concern[] {
@@ -221,20 +245,30 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   const times = names.flatMap(name => awaySince(changes, name) ?? []).sort((one, other) => one.atMs - other.atMs)
   const parts = reasons.map(reason => concernOf(reason, cluster, changes))
   const down = hosts.filter(({ state }) => state === 'down').length
-  const isMany = names.length > awayNamedMax
+  const isMany = names.length > namedMax
+  const stopped = names.filter(name => hasStopped(name, cluster))
+  const silent = names.filter(name => !stopped.includes(name))
+  const fate = silent.length === 1 ? 'its process has ended or hangs' : 'their processes have ended or hang'
+  const who = isMany || stopped.length > 0 ? listed(silent, namesShown) : 'them'
+  const causes = [
+    ...(stopped.length === 0 ? [] : [`${listed(stopped, namesShown)} stopped cleanly.`]),
+    ...(silent.length === 0 ? [] : [`There is no answer from ${who}: ${fate}, or the network is cut.`])
+  ]
   const about = {
     level: levels[reasonRows.host_away.severity],
     code: 'host_away',
     hosts: names,
     title: `${isMany ? `${names.length} hosts` : listed(names)} ${isZone ? `of zone ${zone} ` : ''}${down === hosts.length ? 'are down' : 'do not answer'}`,
     since: times[0],
-    cause: `There is no answer from ${isMany ? listed(names, namesShown) : 'them'}: their processes have ended or hang, or the network is cut.`,
+    cause: causes.join(' '),
     parts
   }
-  if (down === 0) return { ...about, next: 'Wait a few seconds: they will be up again, or considered down.' }
+  if (down === 0 && stopped.length === 0)
+    return { ...about, next: 'Wait a few seconds: they will be up again, or considered down.' }
+  const search = `Look for what they have in common${isZone ? ', since all of them are in one zone' : ''}.`
   return {
     ...about,
-    next: `Look for what they have in common${isZone ? ', since all of them are in one zone' : ''}. Then start them again: they catch up by themselves.`,
+    next: `${stopped.length > 0 ? 'Start' : `${search} Then start`} them again: they catch up by themselves.`,
     link: ['#/moves', 'If they will never return']
   }
 }
@@ -262,7 +296,7 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   }
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
-    const state = areDown ? 'down' : 'not answering'
+    const state = away.every(name => hasStopped(name, cluster)) ? 'down after a clean stop' : areDown ? 'down' : 'not answering'
     const effect = findings.some(({ code }) => code === 'bucket_unmet')
       ? 'and some buckets need more replicas than are up'
       : servesAll
@@ -271,6 +305,8 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
     return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, ${effect}.`
   }
   const unready = hostsWith('host_unready')
+  const strained = reasons.filter(reason => strainIn(reason) !== undefined)
+  if (strained.length > 0 && strained.length === unready.length) return `${strainTitle(strained)}, so some requests may fail.`
   if (unready.length > 0)
     return `${listed(unready)} ${unready.length === 1 ? 'is up but does' : 'are up but do'} not answer requests properly.`
   const one = isEmbedded(cluster) ? 'The store is' : 'The only host is'

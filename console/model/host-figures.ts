@@ -239,6 +239,9 @@ export function rangeTimes(histories: readonly HostHistoryShown[], countMax: num
   return end === undefined ? [] : Array.from({ length: count }, (_, index) => end - (count - 1 - index) * interval)
 }
 
+/** The end and the length of an interval are measured apart, so it may seem to begin a little after the one before has ended. */
+const seamSecondsMax = 2
+
 /**
  * One line of a chart: a value for each time, or null if no host has one.
  * @param times ascending, see `jointTimes`
@@ -254,7 +257,8 @@ export function joinedFigure(
     let at = 0
     for (const [index, time] of times.entries()) {
       while (at < history.times.length && history.times[at]! < time) at++
-      const isWithin = at < history.times.length && history.times[at]! - history.seconds[at]! < time
+      const seam = at === 0 ? 0 : seamSecondsMax
+      const isWithin = at < history.times.length && history.times[at]! - history.seconds[at]! - seam < time
       const value = isWithin ? valueOf(history, at) : null
       if (value === null || value === undefined) continue
       const before = joined[index] ?? null

@@ -1,4 +1,6 @@
-import type { HostShown, RingShown } from '../../ops/cluster/cluster.ts'
+import { listed } from '../../api/wording.ts'
+import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
+import { awayNames } from '../../ops/cluster/host-states.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
 import type { ChangeStaged, HealingShown } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/ring/fair-share.ts'
@@ -32,6 +34,17 @@ export function marginWords(margin: number): string {
   if (margin < 0) return 'For a time, some keys cannot be read or written.'
   if (margin === 0) return 'Every key stays available, but not if another host fails meanwhile.'
   return `Every key stays available, even if ${margin === 1 ? 'another host fails' : `${margin} other hosts fail`} meanwhile.`
+}
+
+/** When a new host would join a datacenter. A change of the ring needs all of its owners. */
+export function joinWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>, dc: string): string {
+  const local = hosts.filter(host => host.dc === dc)
+  const away = awayNames(local.filter(({ partitions, successor }) => partitions > 0 && successor === undefined))
+  if (away.length > 0)
+    return `A new host cannot join until ${oneLine(listed(away))} ${away.length === 1 ? 'is' : 'are'} back, replaced or removed.`
+  const isMoving = local.some(({ state, waiting }) => state === 'leaving' || (state === 'joining' && !waiting))
+  if (isMoving || (plan !== null && plan.state !== 'staged')) return 'A new host may have to wait for the change in progress.'
+  return 'A new host joins as soon as it starts, if the data fits on the disks.'
 }
 
 export interface JoinEstimate {

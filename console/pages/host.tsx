@@ -9,6 +9,7 @@ import { useHistories } from '../histories.ts'
 import { useLogLines } from '../log-lines.ts'
 import { concernsAbout, presentHosts } from '../model/attention.ts'
 import { diskOf, measures } from '../model/host-figures.ts'
+import { logEvents } from '../model/log-events.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, durationText, grouped, oneLine } from '../model/text.ts'
 import { backgroundSentence, figureWords, waitWords, type WorkRow, workWords } from '../model/work-words.ts'
@@ -27,7 +28,9 @@ import { useRights } from '../rights.ts'
 import { hashOf, type Route } from '../route.ts'
 import { LogList } from './log.tsx'
 
-const logLinesShown = 10
+const eventsShown = 10
+/** Every other host logs each event of a host that is down. */
+const observedLinesMax = 200
 
 /** Everything about one host, and what can be done with it. */
 export function HostPage({ route }: { readonly route: Route }) {
@@ -161,7 +164,8 @@ function Background({ name }: { readonly name: string }) {
 function LatestLog({ name, isDown }: { readonly name: string; readonly isDown: boolean }) {
   // A host that is down cannot be asked for its own lines.
   const search = isDown ? { text: name } : { host: name }
-  const { lines, silent, failure } = useLogLines(new URLSearchParams(search).toString(), '', logLinesShown, true)
+  const limit = isDown ? observedLinesMax : eventsShown
+  const { lines, silent, failure } = useLogLines(new URLSearchParams(search).toString(), '', limit, true)
   return (
     <Card
       title={isDown ? 'What the others logged about it' : 'Its log'}
@@ -172,7 +176,7 @@ function LatestLog({ name, isDown }: { readonly name: string; readonly isDown: b
       {lines?.length === 0 && failure === undefined && (isDown || silent.length === 0) && (
         <p class="muted">There are no lines.</p>
       )}
-      {lines !== undefined && <LogList lines={lines.slice(0, logLinesShown)} />}
+      {lines !== undefined && <LogList events={logEvents(lines).slice(0, eventsShown)} />}
     </Card>
   )
 }

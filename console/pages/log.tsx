@@ -7,8 +7,9 @@ import { fieldsText } from '../../ops/log/fields-text.ts'
 import type { LogLineShown } from '../../ops/log/log.ts'
 import { useLogLines } from '../log-lines.ts'
 import { presentHosts } from '../model/attention.ts'
+import { type LogEvent, logEvents } from '../model/log-events.ts'
 import { badgeOf, lineText, logSentence } from '../model/log-words.ts'
-import { oneLine, visible } from '../model/text.ts'
+import { counted, oneLine, visible } from '../model/text.ts'
 import { AuditView, LogItem } from '../parts/audit-view.tsx'
 import { Card, Empty } from '../parts/card.tsx'
 import { NameOptions } from '../parts/name-options.tsx'
@@ -22,15 +23,23 @@ const textMax = 2_000
 const fieldsMax = 4_000
 /** Fields of this length or more, such as a stack trace, are collapsed. */
 const foldedFrom = 300
+/** If more hosts than this have also logged an event, they are only counted. */
+const othersNamedMax = 3
 
-export function LogList({ lines }: { readonly lines: readonly LogLineShown[] }) {
+export function LogList({ events }: { readonly events: readonly LogEvent[] }) {
   return (
     <ol class="log">
-      {lines.map(line => (
+      {events.map(({ line, others }) => (
         <LogItem key={`${line.host} ${line.id}`} at={line.at} host={line.host} level={badgeOf[line.level]} badge={line.level}>
           <span class="muted part">{line.part}</span>
           <div>
             {oneLine(lineText(line), textMax)}
+            {others.length > 0 && (
+              <span
+                class="muted"
+                title={oneLine(others.join(', '), textMax)}
+              >{` · also logged by ${others.length > othersNamedMax ? counted(others.length, 'other host') : oneLine(listed(others))}`}</span>
+            )}
             <Fields line={line} />
           </div>
         </LogItem>
@@ -102,9 +111,11 @@ function HostLog({ search }: { readonly search: Search }) {
   const { view: _, since, until, ...others } = search
   const parameters = parametersOf({ ...others, until })
   const { lines, hasMore, silent, failure } = useLogLines(parameters, since, limit, isLive && until === '')
+  const events = logEvents(lines ?? [])
+  const shown = events.map(({ line }) => line)
   return (
     <>
-      <h1>{failure !== undefined ? 'Log' : lines === undefined ? 'Reading the log …' : logSentence(lines, hostNow())}</h1>
+      <h1>{failure !== undefined ? 'Log' : lines === undefined ? 'Reading the log …' : logSentence(shown, hostNow())}</h1>
       <Views search={search} />
       <SearchForm search={search} />
       <Card
@@ -128,7 +139,7 @@ function HostLog({ search }: { readonly search: Search }) {
             start.
           </Empty>
         )}
-        {lines !== undefined && <LogList lines={lines} />}
+        {lines !== undefined && <LogList events={events} />}
         {hasMore && limit < linesMax && (
           <button type="button" class="link more" onClick={() => setLimit(linesMax)}>
             Show older lines

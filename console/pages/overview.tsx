@@ -41,16 +41,20 @@ export function OverviewPage({ route }: { readonly route: Route }) {
       <h1 class={`health ${level}`} aria-live="polite">
         {visible(sentence)}
       </h1>
-      <Concerns concerns={concerns} />
+      <div class="lead">
+        <Concerns concerns={concerns} />
+        {!isEmbedded && (
+          <Card title="Hosts">
+            <HostTable cluster={cluster.value} histories={watched.figures} disks={disks} />
+          </Card>
+        )}
+      </div>
       {isEmbedded ? (
         <StoreOverview host={presentHosts(cluster.value)[0]!} disk={disks[0]} />
       ) : (
         <>
           <Trends live={undefined} />
           <RingView cluster={cluster.value} />
-          <Card title="Hosts">
-            <HostTable cluster={cluster.value} disks={disks} />
-          </Card>
           <div class="pair">
             <ReachView
               poll={reach}

@@ -1,25 +1,35 @@
 import { useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
-import { stateWord } from '../../ops/cluster/host-states.ts'
-import type { Level } from '../model/attention.ts'
-import { diskLevel, type DiskUse } from '../model/host-figures.ts'
+import { hasStopped, stateWord } from '../../ops/cluster/host-states.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
+import { type Level, strainIn } from '../model/attention.ts'
+import { diskLevel, type DiskUse, jointValue, type Measure, measures } from '../model/host-figures.ts'
 import { durationText, grouped, oneLine } from '../model/text.ts'
 import { HostName } from './host-name.tsx'
 import { Badge } from './notes.tsx'
-import { type SortedColumn, SortedTable } from './table.tsx'
+import { inOrder, type SortedColumn, SortedTable } from './table.tsx'
 
 /** With more hosts than this, a filter field appears and only the first hosts are shown. */
 const unfilteredMax = 12
 
-/** Every host; those that need attention come first. */
-export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; readonly disks: readonly DiskUse[] }) {
+interface HostTableProps {
+  readonly cluster: ClusterShown
+  readonly histories: readonly HostHistoryShown[]
+  readonly disks: readonly DiskUse[]
+}
+
+/** Every host with its state and load; those that need attention come first. */
+export function HostTable(props: HostTableProps) {
+  const { cluster } = props
   const [filter, setFilter] = useState('')
-  const ill = new Set(cluster.health.reasons.flatMap(({ host }) => host ?? []))
+  const ill = new Set(cluster.health.reasons.flatMap(({ host }) => host ?? []).concat(fullHosts(cluster)))
   const wanted = filter.trim().toLowerCase()
   const hosts = cluster.hosts
-    .filter(host => [host.name, host.zone, host.dc, stateWord(host, cluster)].some(text => text.toLowerCase().includes(wanted)))
-    .toSorted((a, b) => Number(ill.has(b.name)) - Number(ill.has(a.name)))
+    .filter(host =>
+      [host.name, host.zone, host.dc, host.state, stateOf(host, cluster)[1]].some(text => text.toLowerCase().includes(wanted))
+    )
+    .toSorted((a, b) => Number(ill.has(b.name)) - Number(ill.has(a.name)) || inOrder(a.name, b.name))
   return (
     <>
       {cluster.hosts.length > unfilteredMax && <p>{statesWords(cluster)}</p>}
@@ -29,7 +39,7 @@ export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; 
           <input type="search" value={filter} onInput={event => setFilter(event.currentTarget.value)} />
         </label>
       )}
-      <SortedTable columns={columnsOf(cluster, disks)} rows={hosts} keyOf={({ uid }) => uid} noun="host" first={unfilteredMax} />
+      <SortedTable columns={columnsOf(props)} rows={hosts} keyOf={({ uid }) => uid} noun="host" first={unfilteredMax} />
       {hosts.length === 0 && <p class="muted">No host matches.</p>}
     </>
   )
@@ -45,7 +55,7 @@ function statesWords(cluster: ClusterShown): string {
     .join(', ')
 }
 
-function columnsOf(cluster: ClusterShown, disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
+function columnsOf({ cluster, histories, disks }: HostTableProps): SortedColumn<HostShown>[] {
   const diskOf = ({ name }: HostShown) => disks.find(({ host }) => host === name)
   const text = (heading: string, by: (host: HostShown) => string): SortedColumn<HostShown> => ({
     heading,
@@ -53,21 +63,29 @@ function columnsOf(cluster: ClusterShown, disks: readonly DiskUse[]): SortedColu
     by,
     cell: host => oneLine(by(host), 80)
   })
+  const now = jointValue(histories)
+  const load = (heading: string, { read, textOf }: Measure): SortedColumn<HostShown> => {
+    const values = new Map(histories.map(history => [history.host, now(read, [history])]))
+    const by = ({ name }: HostShown): number => values.get(name) ?? -1
+    return { heading, kind: 'number', by, cell: host => (by(host) < 0 ? '–' : textOf(by(host))) }
+  }
   return [
     { heading: 'Host', by: ({ name }) => name, cell: ({ name }) => <HostName name={name} /> },
     { heading: 'State', by: host => stateOf(host, cluster)[1], cell: host => <HostState host={host} cluster={cluster} /> },
-    text('Zone', ({ dc, zone }) => `${dc} / ${zone}`),
-    { heading: 'Replicas', kind: 'wide number', by: host => host.partitions, cell: host => grouped(host.partitions) },
-    { heading: 'Weight', kind: 'wide number', by: host => host.weight, cell: host => host.weight },
+    load('Requests', measures.requests),
+    load('Latency, p99', measures.latency),
+    load('CPU cores', measures.cores),
+    { heading: 'Replicas', kind: 'wide extra number', by: host => host.partitions, cell: host => grouped(host.partitions) },
+    { heading: 'Weight', kind: 'wide extra number', by: host => host.weight, cell: host => host.weight },
     {
       heading: 'Files',
-      kind: 'wide number',
+      kind: 'wide extra number',
       by: host => host.data_bytes ?? -1,
       cell: ({ data_bytes: bytes }) => bytes !== undefined && bytesText(bytes)
     },
-    { heading: 'Disk', kind: 'number', by: host => diskOf(host)?.share ?? -1, cell: host => <Disk disk={diskOf(host)} /> },
-    text('Version', ({ version }) => version),
-    text('Address', ({ http }) => http.replace(/^https?:\/\//, ''))
+    { heading: 'Disk', kind: 'wide number', by: host => diskOf(host)?.share ?? -1, cell: host => <Disk disk={diskOf(host)} /> },
+    text('Zone', ({ dc, zone }) => (cluster.datacenters.length > 1 ? `${dc} / ${zone}` : zone)),
+    text('Version', ({ version }) => version)
   ]
 }
 
@@ -76,10 +94,18 @@ export function HostState({ host, cluster }: { readonly host: HostShown; readonl
   return <Badge level={level}>{text}</Badge>
 }
 
+function fullHosts({ health }: ClusterShown): string[] {
+  return health.reasons.flatMap(reason => (reason.code === 'no_room' ? (reason.full ?? []) : []))
+}
+
 function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'none', string] {
   const state = stateWord(host, cluster)
   const has = (code: string): boolean => cluster.health.reasons.some(reason => reason.code === code && reason.host === host.name)
   if (state === 'degraded') return [has('host_degraded') || has('host_unready') ? 'bad' : 'warn', state]
+  if (hasStopped(host.name, cluster)) return ['bad', 'stopped']
+  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'up, no room']
+  if (cluster.health.reasons.some(reason => reason.host === host.name && strainIn(reason) === 'overloaded'))
+    return ['bad', 'overloaded']
   if (state === 'up' && host.ready === false)
     return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
   if (state === 'up') return ['good', state]

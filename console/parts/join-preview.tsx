@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
-import { joinEstimate } from '../model/plan-words.ts'
+import { joinEstimate, joinWords } from '../model/plan-words.ts'
 import { counted, grouped } from '../model/text.ts'
 import { Card } from './card.tsx'
 import { NameOptions } from './name-options.tsx'
@@ -46,8 +46,8 @@ export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
         </p>
       )}
       <p class="muted">
-        A new host joins as soon as it starts. If you start it with <code>--newcomers wait</code>, its join can be staged above:
-        then this page shows the bytes and the time before anything moves.
+        {joinWords(cluster, dc)} If you start the new host with <code>--newcomers wait</code>, its join can be staged above: then
+        this page shows the bytes and the time before anything moves.
       </p>
     </Card>
   )

@@ -2,8 +2,8 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { counted, grouped } from '../model/text.ts'
 
-/** The class of a column. `wide` columns are hidden on narrow screens. */
-type Kind = 'number' | 'wide' | 'wide number'
+/** The class of a column. `wide` columns are hidden on narrow screens, and `extra` ones also in a narrow card. */
+type Kind = 'number' | 'wide' | 'wide number' | 'wide extra number'
 type Column = string | readonly [heading: string, kind: Kind]
 
 interface TableProps {

@@ -102,6 +102,11 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await large.getByText('96 up, 3 down, 1 suspect').waitFor()
     await large.getByRole('row', { name: /store-eu-west-1a-003.* suspect/ }).waitFor()
     t.equal(await large.getByRole('region', { name: 'Hosts' }).getByRole('row').count(), 13)
+    await large.setViewportSize({ width: 1_440, height: 900 })
+    const table = large.getByRole('table').filter({ hasText: /Requests.*Latency.*CPU/ })
+    const { y, height } = (await table.boundingBox())!
+    t.ok(y + height <= 900, 'on a laptop, twelve hosts and their load fit on the first screen')
+    await large.setViewportSize({ width: 390, height: 844 })
     await large.getByRole('button', { name: 'Show 88 more hosts' }).click()
     t.equal(await large.getByRole('region', { name: 'Hosts' }).getByRole('row').count(), 101)
     await large.getByText('store-eu-west-1c-017 does not reach store-eu-west-1a-030').waitFor()

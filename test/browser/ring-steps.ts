@@ -117,6 +117,7 @@ export const ringSteps: Steps = {
     await t.test('one of three hosts is down → its replacement is advised, and its removal is not offered', async t => {
       await visit(page, 'Moves and repair')
       await page.getByText('Too few hosts would remain without host-3').waitFor()
+      await page.getByText('A new host cannot join until host-3 is back').waitFor()
       t.equal(await page.getByRole('button', { name: 'Remove host-3' }).count(), 0)
     })
   },

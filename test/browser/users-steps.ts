@@ -113,7 +113,7 @@ export const usersSteps: Steps = {
   },
 
   async frozen(t, { page, url }) {
-    await t.test('a host is frozen → a new user is told that it has not confirmed, and each other host warns', async () => {
+    await t.test('a host is frozen → a new user is told that it has not confirmed, and the log has one warning', async () => {
       await visit(page, 'Users')
       await page.getByRole('button', { name: 'Add a user' }).click()
       await page.getByRole('dialog').getByLabel('Name').fill('late')
@@ -121,8 +121,10 @@ export const usersSteps: Steps = {
       await page.getByText('host-3 did not confirm this').waitFor()
       await page.getByRole('button', { name: 'Hide it' }).click()
       await page.goto(`${url}/console#/log?level=warn&part=membership`)
-      for (const host of ['host-1', 'host-2'])
-        await page.getByRole('listitem').filter({ hasText: host }).getByText('host-3 is down').first().waitFor()
+      await page
+        .getByText(/host-3 is down · also logged by host-[12]/)
+        .first()
+        .waitFor()
     })
   },
 

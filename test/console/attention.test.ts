@@ -3,6 +3,9 @@ import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { type HealthReason, reasonOf } from '../../ops/findings/health-table.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { concernsAbout, healthOf } from '../../console/model/attention.ts'
+import { joinWords } from '../../console/model/plan-words.ts'
+import { timeoutFault } from '../../actors/coordinator/coordinator-state.ts'
+import { silentDoorText, unreportedText } from '../../ops/cluster/host-strain.ts'
 import { fits } from '../patterns.ts'
 
 function clusterOf(states: readonly string[], reasons: readonly HealthReason[], plan: unknown = null): ClusterShown {
@@ -166,4 +169,54 @@ t.test('a datacenter lags → an effect only if none of its hosts is up', async 
   const other = clusterOf(['up', 'down'], [downReason('host-2'), { ...behind, dc: 'dc3' }])
   t.equal(healthOf(other, []).concerns.length, 2, 'the member says which datacenter lags')
   fits(t, concernsIn('dc1', 'dc2', 'dc2'), [{ effects: [] }, { title: behind.detail }])
+})
+
+t.test('hosts stopped cleanly → they are described so, and only the others may hang', async t => {
+  const stopped = reasonOf('host_away', 'host-2', { state: 'down', stopped: true })
+  fits(t, healthOf(clusterOf(['up', 'down'], [stopped]), []), {
+    sentence: 'host-2 is down after a clean stop, but every key can still be read and written.',
+    concerns: [{ cause: 'It told the other hosts that it was stopping.', next: /^Start it again\. Only if/ }]
+  })
+  fits(t, healthOf(clusterOf(['up', 'down', 'down'], [stopped, downReason('host-3')]), []).concerns, [
+    { cause: /^host-2 stopped cleanly\. There is no answer from host-3: its process/ }
+  ])
+})
+
+t.test('an overload → one headline and one card for all hosts, and no advice to restart', async t => {
+  const refused = 'puts fail on data-1: the coordinator is overloaded and requests wait too long in its queue'
+  const late = `puts fail on data-0: ${timeoutFault('write', 2, 1, undefined).detail}`
+  const silent = 'gets fail on data-0: get: no answer within 2000 ms'
+  const cases: [string[][], string][] = [
+    [[[silent, late, refused]], 'host-1 is overloaded'],
+    [[[silentDoorText]], 'host-1 is not answering in time'],
+    [[[refused], [refused]], 'host-1 and host-2 are overloaded'],
+    [[[late], [unreportedText]], 'host-1 and host-2 are not answering in time'],
+    [[[silent], [refused]], 'host-1 and host-2 are overloaded or slow']
+  ]
+  for (const [faults, title] of cases) {
+    const reasons = faults.map((missing, at) => reasonOf('host_unready', `host-${at + 1}`, { missing }))
+    const health = healthOf(clusterOf(['up', 'up'], reasons), [])
+    fits(t, health, { sentence: `${title}, so some requests may fail.`, concerns: [{ title, next: /send fewer requests/i }] })
+    t.notMatch(JSON.stringify(health), /restart/i)
+  }
+  const stalled = reasonOf('host_unready', 'a', { missing: ['the table cannot be written', refused, late] })
+  t.equal(stalled.detail, 'a: the table cannot be written (and 2 more in its /readyz)')
+})
+
+t.test('a new host → its join is promised only while no owner of its datacenter is away or moves', async t => {
+  const words = (host: object): string =>
+    joinWords(
+      { hosts: [{ name: 'a', dc: 'dc1', state: 'down', partitions: 9, ...host }], plan: null } as unknown as ClusterShown,
+      'dc1'
+    )
+  t.equal(words({}), 'A new host cannot join until a is back, replaced or removed.')
+  t.match(words({ state: 'leaving' }), /may have to wait/)
+  for (const host of [{ state: 'up' }, { dc: 'dc2' }, { partitions: 0 }]) t.match(words(host), /joins as soon as it starts/)
+})
+
+t.test('a host is down, and another has no room → the first card is that of the first sentence', async t => {
+  const reasons = [reasonOf('no_room', null, { full: ['host-1'], partitions: 1, of: 4 }), downReason('host-2')]
+  const first = (...more: HealthReason[]) => healthOf(clusterOf(['up', 'down'], [...more, ...reasons]), []).concerns[0]!.code
+  t.equal(first(), 'no_room')
+  t.equal(first(reasonOf('no_quorum', null, { partitions: 1, of: 4 })), 'host_away')
 })

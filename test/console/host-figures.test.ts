@@ -161,3 +161,8 @@ t.test('charts: a host has just died → the times go on with the others; alone,
   t.same(rangeTimes([dead, alive], 2, [alive]), [620, 630])
   t.same(rangeTimes([dead], 2, []), [590, 600])
 })
+
+t.test('a joint time falls just between two intervals of a host → it has a value, but none in a real gap', async t => {
+  const history = { ...historyOf({ host: 'a', times: [99.9, 110.2, 135], gets: [1, 2, 3] }), seconds: [10, 10, 10] }
+  t.strictSame(joinedFigure([history], [100, 120], measures.requests.read, 'sum'), [2, null])
+})
