@@ -29,9 +29,9 @@ export function entryFindings(checkups: readonly HostCheckup[], hosts: readonly 
   if (entries.length <= replicas || entries.every(each => rateOf(each) < perThreadMin * each.threads)) return []
 
   const total = sumOf(entries, rateOf)
-  const fairShareOf = (some: readonly Entry[]): number => Math.min(...sizes.map(size => sumOf(some, size) / sumOf(entries, size)))
-  const underused = entries.filter(each => rateOf(each) / total < underusedBelow * fairShareOf([each]))
-  if (fairShareOf(underused) < reliefMin) return []
+  const fairShareOf = (entry: Entry): number => Math.min(...sizes.map(size => size(entry) / sumOf(entries, size)))
+  const underused = entries.filter(each => rateOf(each) / total < underusedBelow * fairShareOf(each))
+  if (underused.length / entries.length < reliefMin) return []
 
   const busy = entries.filter(each => !underused.includes(each)).sort((a, b) => rateOf(b) - rateOf(a))
   const percentOf = (some: readonly Entry[]): string => `${Math.round((100 * sumOf(some, rateOf)) / total)} %`

@@ -96,6 +96,7 @@ t.test('doctor: busy clients pass a host by → a warning with the shares, unles
   t.same(uneven(entering(rates)), [
     'warning: 95 % of plain NATS and HTTP requests enter at 3 of 4 hosts: in the last 5 minutes, most went to b (40 %), a (30 %), c (25 %), and few to d (5 %)'
   ])
+  t.equal(uneven(entering([900, 900, 900, 0], { d: { partitions: 2 } })).length, 1, 'a newcomer that owns little gets nothing')
   const quiet = {
     idle: entering([0, 0, 0, 0]),
     'light load': entering([499, 400, 400, 0]),
