@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { errorOf } from '../client/errors.ts'
 import { type Coding, codingsOf, codingsTaken, decoded, encodedBytesMax } from './content-coding.ts'
@@ -81,18 +82,15 @@ export function readBytes(
 ): void {
   const length = Number(request.headers['content-length'])
   if (length > bytesMax) return done(bodyFault(request, settings))
-  const pieces: Buffer[] = []
-  let size = 0
+  const collected = new CollectedBytes(bytesMax)
   const onData = (piece: Buffer): void => {
-    size += piece.length
-    if (size > bytesMax) finish(bodyFault(request, settings))
-    else pieces.push(piece)
+    if (!collected.add(piece)) finish(bodyFault(request, settings))
   }
   const onEnd = (): void => {
-    const isComplete = Number.isNaN(length) || length === size
+    const isComplete = Number.isNaN(length) || length === collected.length
     finish(
       isComplete
-        ? Buffer.concat(pieces, size)
+        ? collected.bytes
         : fault('bad_request', 'the length of the body differs from its Content-Length: correct the header')
     )
   }

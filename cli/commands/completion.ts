@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { type CommandEntry, type CommandModule, defineCommand } from '../command-line.ts'
 import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
@@ -55,9 +56,9 @@ async function linesOf(terminal: Terminal, shell: Shell, entries: readonly Comma
 }
 
 async function inputOf({ input }: Terminal): Promise<string> {
-  const chunks: Uint8Array[] = []
-  for await (const chunk of input) chunks.push(chunk)
-  return Buffer.concat(chunks).toString('utf8')
+  const collected = new CollectedBytes()
+  for await (const chunk of input) collected.add(chunk)
+  return collected.bytes.toString('utf8')
 }
 
 /** Builds a program with all commands, but loads options only for the command being typed. Loading all would take too long. */

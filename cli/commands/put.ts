@@ -1,6 +1,7 @@
 import { open } from 'node:fs/promises'
 import { Option, type Command } from 'commander'
 import type { Ttl } from '../../api/client/operation-options.ts'
+import { collectBytes } from '../../model/collected-bytes.ts'
 import { limits } from '../../model/limits.ts'
 import {
   ifMatchOption,
@@ -86,15 +87,10 @@ async function valueOf(terminal: Terminal, argument: string | undefined, file: s
 
 /** Reads all bytes, and fails as soon as they exceed what any cluster accepts. */
 async function bounded(chunks: AsyncIterable<Uint8Array>, what: string): Promise<Uint8Array> {
-  const parts: Uint8Array[] = []
-  let size = 0
-  for await (const chunk of chunks) {
-    size += chunk.length
-    if (size > limits.pairBytesCeiling)
-      throw new CommandFailure(
-        `${what} has more than ${limits.pairBytesCeiling} bytes, the most that any cluster accepts: split the value`
-      )
-    parts.push(chunk)
-  }
-  return Buffer.concat(parts, size)
+  const bytes = await collectBytes(chunks, limits.pairBytesCeiling)
+  if (bytes === undefined)
+    throw new CommandFailure(
+      `${what} has more than ${limits.pairBytesCeiling} bytes, the most that any cluster accepts: split the value`
+    )
+  return bytes
 }

@@ -1,4 +1,5 @@
 import { bufferOf } from '../../api/json-value.ts'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 
 /** A dump that cannot be read any further. The message says where and why. */
 export class DamagedDump extends Error {
@@ -65,13 +66,9 @@ export class ByteReader {
    */
   async take(count: number): Promise<Buffer> {
     if (this.#chunk.length - this.#at >= count) return this.#consume(count)
-    const parts: Buffer[] = []
-    for (let missing = count; missing > 0; ) {
-      const part = await this.#next(missing)
-      parts.push(part)
-      missing -= part.length
-    }
-    return Buffer.concat(parts, count)
+    const collected = new CollectedBytes(count)
+    while (collected.length < count) collected.add(await this.#next(count - collected.length))
+    return collected.bytes
   }
 
   /** @throws {DamagedDump} the stream ends too early */

@@ -1,6 +1,7 @@
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { unescape } from 'node:querystring'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import { failureOf, type Service, type ServiceTerms } from './service.ts'
 
 /** The status decides. The body is read only within these limits: for the text of an error, and to reuse the connection. */
@@ -44,17 +45,14 @@ function secretsIn({ url: { pathname, search }, login, token = '' }: ServiceTerm
 /** Never rejects. */
 function beginningOf(reply: IncomingMessage): Promise<string> {
   const timer = setTimeout(() => reply.destroy(), replyMsMax)
-  const chunks: Buffer[] = []
-  let bytes = 0
+  const beginning = new CollectedBytes(replyBytesMax)
   reply.on('data', (chunk: Buffer) => {
-    chunks.push(chunk)
-    bytes += chunk.length
-    if (bytes > replyBytesMax) reply.destroy()
+    if (!beginning.add(chunk)) reply.destroy()
   })
   return new Promise(resolve => {
     reply.on('close', () => {
       clearTimeout(timer)
-      resolve(Buffer.concat(chunks).toString())
+      resolve(beginning.bytes.toString())
     })
   })
 }

@@ -1,3 +1,4 @@
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 /** A file whose format cannot be imported. The message says what the file is, then what to do. */
 export class UnreadableForm extends Error {
   constructor(text: string) {
@@ -25,12 +26,13 @@ export async function withHead(
   isEnough?: (head: Uint8Array) => boolean
 ): Promise<HeadedStream> {
   const iterator = chunks[Symbol.asyncIterator]()
-  let head: Uint8Array = Buffer.alloc(0)
-  while (head.length < count && isEnough?.(head) !== true) {
+  const collected = new CollectedBytes()
+  while (collected.length < count && isEnough?.(collected.bytes) !== true) {
     const next = await iterator.next()
     if (next.done === true) break
-    head = head.length === 0 ? next.value : Buffer.concat([head, next.value])
+    collected.add(next.value)
   }
+  const head = collected.bytes
   const close = async (): Promise<void> => void (await iterator.return?.())
   return { head, close, [Symbol.asyncIterator]: () => headThenRest(head, iterator) }
 }

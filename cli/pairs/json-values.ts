@@ -1,6 +1,7 @@
 import { bufferOf } from '../../api/json-value.ts'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import type { Line } from './ndjson-lines.ts'
-import { CollectedBytes, JsonStrings } from './split-text.ts'
+import { JsonStrings } from './json-strings.ts'
 import { UnreadableForm } from './first-bytes.ts'
 
 const quote = 0x22

@@ -1,5 +1,5 @@
 import { textOfBytes, bufferOf } from '../../api/json-value.ts'
-import { CollectedBytes } from './split-text.ts'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 
 /** One line of a stream. `bytes` is undefined if the line was over the limit and skipped. */
 export interface Line {
@@ -43,7 +43,7 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array>, lineBytesMax: 
     }
     line.add(bytes.subarray(start))
   }
-  if (!line.isEmpty) yield* linesWith()
+  if (line.length > 0) yield* linesWith()
 }
 
 /** In JSON, no object directly follows another, and no text contains a raw carriage return. */

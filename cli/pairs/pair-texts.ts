@@ -1,3 +1,4 @@
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import { headThenRest, UnreadableForm } from './first-bytes.ts'
 import { valuesOf } from './json-values.ts'
 import { linesOf, type Line } from './ndjson-lines.ts'
@@ -16,16 +17,16 @@ const tableLines = 20
  */
 export async function* pairTexts(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<Line> {
   const text = chunks[Symbol.asyncIterator]()
-  const parts: Uint8Array[] = []
+  const collected = new CollectedBytes()
   let head = ''
   for (let isEnd = false; !isEnd && head.length < headBytesMax && !head.includes('\n'); ) {
     const next = await text.next()
     isEnd = next.done === true
     if (next.done === true) break
-    parts.push(next.value)
+    collected.add(next.value)
     head = (head + Buffer.from(next.value).toString('latin1')).trimStart()
   }
-  const all = headThenRest(Buffer.concat(parts), text)
+  const all = headThenRest(collected.bytes, text)
   yield* isMultilineJson(head) ? valuesOf(all, bytesMax) : unlessTable(linesOf(all, bytesMax))
 }
 

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import type { ThreadAddress } from '../../bus/bus.ts'
 import { MalformedFrame, Reader, Writer } from '../../bus/codec.ts'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import { isObject } from '../../model/value-checks.ts'
 import type { LocalAct } from '../../ops/local-store.ts'
 import type { ProcessName } from '../../storage/directory/directory-lock.ts'
@@ -100,28 +101,26 @@ export function sendPacket(socket: Socket, packet: Packet): boolean {
 /** Cuts a stream into packets. */
 export class PacketReader {
   readonly #reader = new Reader()
-  #chunks: Buffer[] = []
-  #bytes = 0
+  readonly #unread = new CollectedBytes()
   /** How many bytes are needed before another packet can be complete. */
   #needed = lengthBytes
 
   /** @returns the packets that this chunk completes @throws {MalformedFrame} the stream cannot be read any further */
   read(chunk: Buffer): Packet[] {
     const packets: Packet[] = []
-    this.#chunks.push(chunk)
-    this.#bytes += chunk.length
-    if (this.#bytes < this.#needed) return packets
-    const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
+    this.#unread.add(chunk)
+    if (this.#unread.length < this.#needed) return packets
+    const bytes = this.#unread.take()!
     let at = 0
     for (; ; at += this.#needed) {
-      this.#bytes = bytes.length - at
-      this.#needed = lengthBytes + (this.#bytes < lengthBytes ? 0 : bytes.readUInt32LE(at))
+      const left = bytes.length - at
+      this.#needed = lengthBytes + (left < lengthBytes ? 0 : bytes.readUInt32LE(at))
       if (this.#needed > packetBytesMax) throw new MalformedFrame(`a packet is over the limit of ${packetBytesMax} bytes`, at)
-      if (this.#bytes < this.#needed) break
+      if (left < this.#needed) break
       packets.push(packetOf(this.#reader.open(bytes, at + lengthBytes, at + this.#needed)))
     }
     this.#reader.close()
-    this.#chunks = this.#bytes === 0 ? [] : [bytes.subarray(at)]
+    if (at < bytes.length) this.#unread.add(bytes.subarray(at))
     return packets
   }
 }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { chmodSync, createReadStream, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { collectBytes } from '../../model/collected-bytes.ts'
 import { programRunner } from '../machine/program-run.ts'
 
 export interface NatsRelease {
@@ -76,14 +77,8 @@ async function download(url: string, work: string, signal: AbortSignal): Promise
 }
 
 async function verified(body: AsyncIterable<Uint8Array>, sha256: string): Promise<Buffer> {
-  const chunks: Uint8Array[] = []
-  let size = 0
-  for await (const chunk of body) {
-    size += chunk.length
-    if (size > archiveBytesMax) throw new Error(`the archive is over the limit of ${archiveBytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  const bytes = Buffer.concat(chunks)
+  const bytes = await collectBytes(body, archiveBytesMax)
+  if (bytes === undefined) throw new Error(`the archive is over the limit of ${archiveBytesMax} bytes`)
   const found = createHash('sha256').update(bytes).digest('hex')
   if (found !== sha256) throw new Error(`its SHA-256 is ${found}, not ${sha256}: it was not installed`)
   return bytes

@@ -3,6 +3,7 @@ import { request as plainRequest } from 'node:http'
 import { request as safeRequest } from 'node:https'
 import { join } from 'node:path'
 import type { ScaleOrder } from '../../actors/moves/autoscaler-protocol.ts'
+import { CollectedBytes } from '../../model/collected-bytes.ts'
 import type { Actuator } from './actuator.ts'
 
 export interface KubernetesOptions {
@@ -117,14 +118,13 @@ function answerOf(url: URL, method: string, { token, ca }: { token: string; ca: 
         signal: AbortSignal.timeout(answerMsMax)
       },
       response => {
-        let text = ''
-        response.setEncoding('utf8').on('data', (part: string) => {
-          text += part
-          if (text.length > answerBytesMax)
-            response.destroy(new Error(`Kubernetes answered with more than ${answerBytesMax} bytes`))
+        const answer = new CollectedBytes(answerBytesMax)
+        response.on('data', (chunk: Buffer) => {
+          if (!answer.add(chunk)) response.destroy(new Error(`Kubernetes answered with more than ${answerBytesMax} bytes`))
         })
         response.once('error', reject)
         response.once('end', () => {
+          const text = answer.bytes.toString()
           const status = response.statusCode ?? 0
           const Refusal = status === 409 ? Conflict : Error
           if (status < 200 || status > 299)

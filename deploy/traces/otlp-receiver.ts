@@ -1,5 +1,6 @@
 import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
+import { collectBytes } from '../../model/collected-bytes.ts'
 import { limits } from '../../model/limits.ts'
 import type { Rejection } from './span-exporter.ts'
 
@@ -47,17 +48,11 @@ export class OtlpReceiver {
       request.end(body)
     })
     // The connection can be reused only after the reply has been read.
-    const chunks: Buffer[] = []
-    let bytes = 0
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      bytes += chunk.length
-      if (bytes > replyBytesMax) break
-      chunks.push(chunk)
-    }
+    const reply = await collectBytes(response, replyBytesMax)
     const { statusCode = 0 } = response
     if (statusCode < 200 || statusCode > 299) throw new Error(`it replied with HTTP status ${statusCode}`)
-    if (bytes > replyBytesMax) throw new Error(`its reply has more than ${replyBytesMax} bytes`)
-    return rejectionIn(Buffer.concat(chunks).toString())
+    if (reply === undefined) throw new Error(`its reply has more than ${replyBytesMax} bytes`)
+    return rejectionIn(reply.toString())
   }
 }
 

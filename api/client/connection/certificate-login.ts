@@ -4,6 +4,7 @@ import { natsTls, type TlsMaterial } from '../../../bus/nats/nats-tls.ts'
 import { ringSubject } from '../../../bus/subjects/subject.ts'
 import { certificateGuest } from '../../../bus/subjects/user-subject.ts'
 import { loginOf } from '../../../model/access/user-token.ts'
+import { CollectedBytes } from '../../../model/collected-bytes.ts'
 import { fault } from '../../../model/fault.ts'
 import { userInPem } from '../../access/certificate-user.ts'
 import type { ClientSettings } from '../client-options.ts'
@@ -73,14 +74,13 @@ export function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: s
       reject(errorOf(fault(code, `${hostUrl} did not accept the certificate: ${why}`)))
     const options = { ca, cert, key, agent: false, timeout, minVersion: 'TLSv1.2' } as const
     const sent = request(`${hostUrl}/api/v1/access/token`, options, response => {
-      let text = ''
-      response.setEncoding('utf8').on('data', (chunk: string) => {
-        text += chunk
-        if (text.length > replyBytesMax) sent.destroy(new Error('its reply is too long'))
+      const body = new CollectedBytes(replyBytesMax)
+      response.on('data', (chunk: Buffer) => {
+        if (!body.add(chunk)) sent.destroy(new Error('its reply is too long'))
       })
       response.on('error', error => fail('unavailable', error.message))
       response.on('end', () => {
-        const { token, detail } = membersOf(text)
+        const { token, detail } = membersOf(body.bytes.toString())
         if (typeof token === 'string') resolve(token)
         else if (response.statusCode === 401) fail('unauthorized', outdated)
         else fail('unavailable', typeof detail === 'string' ? detail : 'unknown reply')

@@ -1,6 +1,7 @@
 import { bufferOf } from '../../../api/json-value.ts'
+import { CollectedBytes } from '../../../model/collected-bytes.ts'
 import { isSpace } from '../../pairs/json-values.ts'
-import { CollectedBytes, JsonStrings } from '../../pairs/split-text.ts'
+import { JsonStrings } from '../../pairs/json-strings.ts'
 import { UnreadableForm } from '../../pairs/first-bytes.ts'
 
 /** Part of what etcdctl printed. */
@@ -59,7 +60,8 @@ class Splitter {
       if (byte === openBrace || byte === openBracket) {
         if (this.#place === 'reply' && this.#depth === 1 && byte === openBracket) {
           keep(at + 1)
-          if (!pairsStart.test(this.#reply.tail(pairsStartBytesMax).toString('latin1'))) this.#depth += 1
+          const { bytes: kept, length } = this.#reply
+          if (kept.length < length || !pairsStart.test(kept.subarray(-pairsStartBytesMax).toString('latin1'))) this.#depth += 1
           else this.#place = 'pairs'
           continue
         }
