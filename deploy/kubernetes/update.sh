@@ -13,6 +13,12 @@ fail() {
 kube() { kubectl --namespace "$namespace" "$@"; }
 of_set() { kube get statefulset carillon --output "jsonpath=$1"; }
 of_pods() { kube get pods --selector "app.kubernetes.io/name=carillon,statefulset.kubernetes.io/pod-name$1" --output "jsonpath=$2"; }
+# Like of_set, but reads the manifests that are to be applied.
+of_manifests() {
+  objects=$(printf '%s\n' "$manifests" |
+    kube create --dry-run=client --validate=false --filename - --output "jsonpath={.kind}/{.metadata.name} $1{\"\\n\"}") &&
+    printf '%s\n' "$objects" | sed -n 's|^StatefulSet/carillon ||p'
+}
 
 # await WHAT COMMAND…
 await() {
@@ -67,10 +73,37 @@ allow_for() {
   trap 'exit 1' HUP INT TERM
   set_budget $((budget + $#))
 }
+# The scheduler demands an even spread even of a pod that returns, although its volume holds it in one zone. This counts as the
+# scheduler does: only on nodes that the pods select and tolerate. With a node affinity, zones without pods are left out.
+check_zones() {
+  [ -n "$skew" ] && [ "${CHECK_ZONES:-on}" != off ] || return 0
+  fields='{.metadata.name},{.metadata.labels.topology\.kubernetes\.io/zone},{.spec.taints[?(@.effect!="PreferNoSchedule")].key}'
+  if ! nodes=$(kube get nodes --selector "$(echo "$selector" | tr -d '{}"' | tr : =)" \
+    --output "jsonpath={range .items[*]}$fields{\"\\n\"}{end}"); then
+    echo 'the nodes cannot be listed, so the zones are not checked' >&2
+    return 0
+  fi
+  used=$(of_pods '' '{.items[*].spec.nodeName}') || return 1
+  why=$(echo "$nodes" | awk -F , -v used=" $used " -v tolerated=" $tolerated " -v skew="$skew" -v affinity="${affinity:+1}" '
+    NF == 0 { next }
+    { has_pod = index(used, " " $1 " ") > 0 }
+    $2 == "" { if (has_pod) bare = $1; next }
+    { for (at = split($3, taints, " "); at > 0; at--) if (!index(tolerated, " " taints[at] " ")) next }
+    has_pod || !affinity { if (!($2 in pods)) zones[++count] = $2; pods[$2] += has_pod }
+    END {
+      for (at = 1; at <= count; at++) {
+        list = list (at > 1 ? ", " : "") pods[zones[at]] " in " zones[at]
+        for (other in pods) if (pods[zones[at]] - pods[other] > skew) is_uneven = 1
+      }
+      if (bare) print "the node " bare " has no zone"
+      else if (is_uneven) print "the pods are spread unevenly (" list ")"
+    }') || return 1
+  [ -z "$why" ] || fail "$why, so a replaced pod could not return to its volume: see docs/kubernetes.md#uneven-zones"
+}
 # Unlike a deletion, an eviction keeps to the disruption budget, even if a node is drained at the same moment.
 evict() {
   in_pod "$1" wait --within "$within" || fail "the cluster cannot spare $1: fix the cause, then run this again"
-  are_ready && (
+  are_ready && check_zones && (
     [ -z "$lost" ] || allow_for $lost || exit 1
     printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$1" |
       kube create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename - > /dev/null
@@ -86,10 +119,23 @@ autoscale=$(of_set '{.spec.template.spec.containers[*].env[?(@.name=="CARILLON_A
 if [ "${autoscale:-off}" != off ] && ! printf '%s\n' "$manifests" | grep -q 'name: CARILLON_AUTOSCALE$'; then
   fail "$1 would turn autoscaling off: name deploy/kubernetes/autoscale, or run \`kubectl apply -k $1\` first if you mean it"
 fi
+spec=.spec.template.spec
+placement=$(of_manifests "{$spec.topologySpreadConstraints}|{$spec.nodeSelector}|{$spec.tolerations[*].key}|\
+{$spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution}")
+IFS='|' read -r constraints selector tolerated affinity << END
+$placement
+END
+# The skew that the manifests demand between zones; empty for a mere preference. kubectl prints members in alphabetical order.
+skew=$(echo "$constraints" |
+  sed -n 's|.*"maxSkew":\([0-9]*\),[^{}]*"topology.kubernetes.io/zone","whenUnsatisfiable":"DoNotSchedule".*|\1|p')
+check_zones
 
 # A set of an earlier release may have a partition, which cannot stand beside OnDelete.
 kube patch statefulset carillon --type merge --patch '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'
 kube apply --kustomize "$1"
+# An earlier overlay had two constraints with one key. When `apply` removes one of those, it removes both.
+[ -z "$constraints" ] || kube patch statefulset carillon --type merge \
+  --patch "{\"spec\":{\"template\":{\"spec\":{\"topologySpreadConstraints\":$constraints}}}}"
 await 'Kubernetes has seen the change' is_observed
 while :; do
   await 'all pods are ready' are_ready

@@ -79,7 +79,7 @@ PATH='${path}' exec kubectl --kubeconfig "$KUBECONFIG" --warnings-as-errors="\${
   start(`kube-apiserver --etcd-servers ${etcd} --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port ${port + 1}
     --endpoint-reconciler-type none --authorization-mode RBAC --token-auth-file tokens.csv --tls-cert-file api.pem
     --tls-private-key-file api-key.pem --service-account-key-file api.pem --service-account-signing-key-file api-key.pem
-    --service-account-issuer ${server}`)
+    --service-account-issuer ${server} --disable-admission-plugins TaintNodesByCondition`)
   await untilSucceeds('kubectl get --raw /readyz')
   start(`kube-controller-manager --kubeconfig kubeconfig --secure-port 0 --leader-elect=false
     --controllers statefulset,serviceaccount,garbagecollector,pvc-protection,job,disruption`)

@@ -5,7 +5,7 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { scaled } from '../../deploy/scale/actuator.ts'
 import { kubernetesActuator } from '../../deploy/scale/kubernetes-actuator.ts'
-import { read } from '../project/checkout.ts'
+import { read, writeTree } from '../project/checkout.ts'
 import { startControlPlane, unlessKubernetes } from './control-plane.ts'
 import { checkCommand, type Tree } from './deployment-files.ts'
 
@@ -145,4 +145,69 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       )
     }
   )
+
+  const zoneKey = 'topology.kubernetes.io/zone'
+  const spread = (): Promise<string> =>
+    shell(`kubectl get sts carillon -o 'jsonpath={.spec.template.spec.topologySpreadConstraints[*].whenUnsatisfiable}'`)
+  /** Writes an overlay that changes the pods of another. @returns its folder */
+  const overlay = (name: string, below: string, spec: Tree): string => {
+    const metadata = { name: 'carillon', namespace: 'carillon' }
+    const patch = JSON.stringify({ apiVersion: 'apps/v1', kind: 'StatefulSet', metadata, spec: { template: { spec } } })
+    writeTree(home, {
+      [`${name}/kustomization.yaml`]: JSON.stringify({ resources: [`../deploy/kubernetes/${below}`], patches: [{ patch }] })
+    })
+    return name
+  }
+  /** Some pods are not ready from here on, so an update that is accepted ends after it has applied its folder. */
+  const accepted = /gave up after 1 s/
+  const tryUpdate = (folder = 'deploy/kubernetes/autoscale', variables = ''): Promise<string> =>
+    shell(`WITHIN=1 ${variables} deploy/kubernetes/update.sh ${folder}`)
+
+  await t.test('an overlay with two constraints of one key was applied → the update leaves one, and so does base', async t => {
+    await setMembers([0, 1, 2, 3, 4])
+    const second = { maxSkew: 1, topologyKey: zoneKey, whenUnsatisfiable: 'DoNotSchedule' }
+    const earlier = overlay('earlier', 'base', { topologySpreadConstraints: [second] })
+    await shell(`kubectl delete sts carillon --cascade=orphan; kubectl apply -k ${earlier}`)
+    t.equal((await spread()).split(' ').length, 2)
+    await t.rejects(tryUpdate(), accepted)
+    t.equal(await spread(), 'DoNotSchedule')
+    await shell('kubectl apply -k deploy/kubernetes/base')
+    t.equal(await spread(), 'ScheduleAnyway')
+  })
+
+  await t.test('two pods in one zone and none in another → the update is refused, unless that zone takes no pods', async t => {
+    await shell('kubectl scale sts carillon --replicas 3')
+    await untilSucceeds('kubectl get pod/carillon-1 pod/carillon-2')
+    const nodes = ['a1', 'a2', 'b1', 'c1']
+    const items = [
+      ...nodes.map(name => ({
+        apiVersion: 'v1',
+        kind: 'Node',
+        metadata: { name, labels: { [zoneKey]: name[0], pool: name === 'c1' ? 'other' : 'data' } }
+      })),
+      ...[0, 1, 2].map(at => ({
+        apiVersion: 'v1',
+        kind: 'Binding',
+        metadata: { name: `carillon-${at}` },
+        target: { name: nodes[at] }
+      }))
+    ]
+    await shell(`echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl create --filename -`)
+    const uneven = /spread unevenly \(2 in a, 1 in b, 0 in c\)/
+    await t.rejects(tryUpdate(), uneven)
+    t.equal(await spread(), 'ScheduleAnyway', 'nothing was applied')
+    await t.rejects(tryUpdate('deploy/kubernetes/base'), accepted)
+    await t.rejects(tryUpdate(undefined, 'CHECK_ZONES=off'), accepted)
+    await t.rejects(tryUpdate(overlay('selecting', 'autoscale', { nodeSelector: { pool: 'data' } })), accepted)
+    await shell('kubectl taint node c1 reserved:NoSchedule')
+    await t.rejects(tryUpdate(), accepted)
+    await t.rejects(
+      tryUpdate(overlay('tolerant', 'autoscale', { tolerations: [{ key: 'reserved', operator: 'Exists' }] })),
+      uneven
+    )
+    await shell(`kubectl label node b1 ${zoneKey}-`)
+    await t.rejects(tryUpdate(), /the node b1 has no zone/)
+    await shell(`${documented('kubernetes', 'ScheduleAnyway').trim()} --wait=false`)
+    t.equal(await spread(), 'ScheduleAnyway')
+  })
 })

@@ -161,6 +161,13 @@ t.test('kubectl kustomize: base and overlays → builds valid objects', { skip: 
   }
 })
 
+t.test('autoscale overlay → one constraint, which leaves out tainted nodes', { skip: unless('kubectl') }, async t => {
+  const set = (await builtBy(t, 'autoscale')).get('StatefulSet')!
+  t.strictSame(set['spec'].template.spec.topologySpreadConstraints, [
+    { ...pod()['topologySpreadConstraints'][0], whenUnsatisfiable: 'DoNotSchedule', nodeTaintsPolicy: 'Honor' }
+  ])
+})
+
 t.test('birth overlay: the first pod → joins no host; the others → join as usual', async t => {
   const [host] = (parse(read('kubernetes/birth/founder.yaml')) as Tree)['spec'].template.spec.containers
   const [shell, ...words] = host.command as string[]
@@ -191,8 +198,7 @@ t.test(
       Tree
     ]
     const patch = parse(read('kubernetes/autoscale/host.yaml')) as Tree
-    const { containers, volumes, topologySpreadConstraints } = patch['spec'].template.spec
-    t.same(topologySpreadConstraints, [{ ...pod()['topologySpreadConstraints'][0], whenUnsatisfiable: 'DoNotSchedule' }])
+    const { containers, volumes } = patch['spec'].template.spec
     const given = Object.fromEntries(containers[0].env.map(({ name, value }: Tree) => [name, value])) as Record<string, string>
     const own = settingsOf(given)
     t.same(role['rules'], [

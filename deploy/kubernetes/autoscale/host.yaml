@@ -10,14 +10,6 @@ spec:
     whenScaled: Delete
   template:
     spec:
-      # A node autoscaler ignores a mere preference, and would add its nodes in any zone.
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: carillon
       containers:
         - name: host
           env:

@@ -7,3 +7,5 @@ resources:
   - access.yaml
 patches:
   - path: host.yaml
+  - path: spread.yaml
+    target: { kind: StatefulSet, name: carillon }

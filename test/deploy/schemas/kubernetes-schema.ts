@@ -180,7 +180,7 @@ export const kustomizationSchema: Schema = object(
     namespace: objectName,
     resources: listOf(someText),
     configMapGenerator: listOf(object({ name: objectName, files: listOf(someText) }, 'name', 'files')),
-    patches: listOf(object({ path: someText }, 'path'))
+    patches: listOf(object({ path: someText, target: object({ kind: someText, name: objectName }, 'kind', 'name') }, 'path'))
   },
   'apiVersion',
   'kind',

@@ -161,6 +161,7 @@ export const podSpec: Schema = object(
           maxSkew: { type: 'integer', minimum: 1 },
           topologyKey: someText,
           whenUnsatisfiable: oneOf('ScheduleAnyway', 'DoNotSchedule'),
+          nodeTaintsPolicy: oneOf('Honor', 'Ignore'),
           labelSelector: selector
         },
         'maxSkew',
