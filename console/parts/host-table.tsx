@@ -103,7 +103,7 @@ function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'non
   const has = (code: string): boolean => cluster.health.reasons.some(reason => reason.code === code && reason.host === host.name)
   if (state === 'degraded') return [has('host_degraded') || has('host_unready') ? 'bad' : 'warn', state]
   if (hasStopped(host.name, cluster)) return ['bad', 'stopped']
-  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'up, no room']
+  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'no room']
   if (cluster.health.reasons.some(reason => reason.host === host.name && strainIn(reason) === 'overloaded'))
     return ['bad', 'overloaded']
   if (state === 'up' && host.ready === false)
