@@ -184,7 +184,7 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
             {amountWords(plan)} {marginWords(margin)}
           </p>
           {lack !== undefined && (
-            <p class="failure">As estimated, {visible(lack)}. Clients could then only read and delete, until you abort it.</p>
+            <p class="failure">As estimated, {visible(lack)}. New values may then be refused, until you abort it.</p>
           )}
           {plan.warning !== undefined && <p class="failure">{visible(plan.warning)}.</p>}
         </ConfirmButton>

@@ -4,7 +4,7 @@ import { below, checkRow, from } from './health-row.ts'
 /** Number of files that a host should be able to open. Each connection counts as one. */
 const openFilesMin = 4_096
 const day = 86_400
-const fullDiskPage = 'docs/troubleshooting.md#free-a-full-disk'
+export const fullDiskPage = 'docs/troubleshooting.md#free-a-full-disk'
 
 /** More hosts help only if the host's own files take most of the disk. */
 function roomRemedy({ used_bytes: used, data_bytes: own = used }: DiskFacts): string {

@@ -8,6 +8,7 @@ import { awayNames, hasStopped, isUp } from '../cluster/host-states.ts'
 import { strainOf } from '../cluster/host-strain.ts'
 import { healingText } from '../plans/healing-text.ts'
 import { reasonRow } from './health-row.ts'
+import { fullDiskPage } from './machine-rows.ts'
 
 const roomPage = 'docs/growing.md#room-on-the-disks'
 
@@ -58,8 +59,9 @@ export const reasonRows = {
     remedy: ({ full, blocking }) =>
       'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves' +
       (blocking !== undefined && full?.length === 1
-        ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it; see docs/growing.md`
-        : '')
+        ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it`
+        : '') +
+      `; see ${fullDiskPage}`
   }),
   /** See the setting `foundingHosts`. */
   founding: reasonRow<{ joined: number; of: number }>({
