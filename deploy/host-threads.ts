@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
-import { silentDoorText } from '../ops/cluster/host-strain.ts'
 import type { HostReadiness } from '../actors/membership/host-protocol.ts'
 import type { StoreSettings } from '../actors/vnode/shared/store-resources.ts'
 import { threadAddressOf } from '../bus/bus.ts'
@@ -306,7 +305,7 @@ export class HostThreads {
     try {
       return (await this.#group.thread('api')?.command('readiness', undefined, readinessMsMax)) as HostReadiness
     } catch {
-      return { ready: false, missing: [silentDoorText], serves: false }
+      return { ready: false, missing: ['its HTTP door does not answer'], serves: false, strain: 'late' }
     }
   }
 

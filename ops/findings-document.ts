@@ -98,7 +98,7 @@ const members: Readonly<Record<HealthCode, string>> = {
   host_away: '`state`: `suspect` or `down`; `stopped` after a clean stop',
   host_degraded: '`cause`: `disk_slow` or `disk_hangs`; `piled_up`',
   network_slow: '',
-  host_unready: '`missing`, as in `/readyz`',
+  host_unready: '`missing`, as in `/readyz`; `strain`, if load may be the cause: `overloaded` or `late`',
   actor_crashing: '`actor`, `error`',
   move_lacks_room: '`change`: `ring` or `n`',
   join_lacks_room: '`disk_of`',

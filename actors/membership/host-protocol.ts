@@ -151,7 +151,12 @@ export interface HostReadiness {
    * hosts could not be started one by one after all of them had stopped.
    */
   readonly serves: boolean
+  /** Set if load may be all that keeps it from serving. Hosts before wire version 22 leave it out. */
+  readonly strain?: Strain
 }
+
+/** `overloaded`: a host refuses its own test requests. `late`: they time out, which an overload and a hang both cause. */
+export type Strain = 'overloaded' | 'late'
 
 /** A host's last CPU profile, which covers one thread. */
 export interface ProfileState {

@@ -2,7 +2,7 @@ import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import { awayNames, hasStopped } from '../../ops/cluster/host-states.ts'
-import { type Strain, strainOf } from '../../ops/cluster/host-strain.ts'
+import type { Strain } from '../../actors/membership/host-protocol.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -210,7 +210,7 @@ const namedMax = 4
 const namesShown = 8
 
 export function strainIn(reason: HealthReason): Strain | undefined {
-  return reason.code === 'host_unready' ? strainOf(reason.missing) : undefined
+  return reason.code === 'host_unready' ? reason.strain : undefined
 }
 
 /** Hosts under strain are one concern, since they share their load. @param parts the concern of each reason */

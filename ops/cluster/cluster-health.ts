@@ -1,3 +1,4 @@
+import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { handoverIn } from '../../actors/ring/handover.ts'
@@ -29,7 +30,7 @@ export interface ClusterHealth {
 /** What the hosts have reported. A host without an entry is fine, or sent no report. */
 export interface HealthReports {
   /** Why a host does not answer requests properly, by its name. */
-  readonly unready?: ReadonlyMap<string, readonly string[]>
+  readonly unready?: ReadonlyMap<string, Unreadiness>
   /** The hosts' wall clocks, by uid. */
   readonly clocks?: ReadonlyMap<number, ClockShown>
   readonly table?: BucketTable
@@ -146,8 +147,11 @@ function degradedReasons({ name, degraded }: HostView): HealthReason[] {
   return [reasonOf('host_degraded', name, { cause: degraded.cause, piled_up: degraded.isFull })]
 }
 
-function unreadyReasons(host: HostView, missing: readonly string[] | undefined): HealthReason[] {
-  return missing === undefined || !isReachable(host) ? [] : [reasonOf('host_unready', host.name, { missing })]
+type Unreadiness = Pick<HostReadiness, 'missing' | 'strain'>
+
+function unreadyReasons(host: HostView, why: Unreadiness | undefined): HealthReason[] {
+  if (why === undefined || !isReachable(host)) return []
+  return [reasonOf('host_unready', host.name, { missing: why.missing, ...(why.strain && { strain: why.strain }) })]
 }
 
 /** The hosts of the view's datacenter that should fetch data, and have no room for it. */

@@ -13,7 +13,6 @@ import { answered, askHost } from '../host-questions.ts'
 import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
 import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
-import { unreportedText } from './host-strain.ts'
 import { lagsOf } from './replication.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
@@ -189,7 +188,8 @@ type HostReport = HostReadiness & {
 const silent: HostReadiness = Object.freeze({
   ready: false,
   serves: false,
-  missing: [unreportedText]
+  missing: ['it does not report whether it answers requests'],
+  strain: 'late'
 })
 
 /** Hosts that join are asked too, since writes need room on future owners. */
@@ -212,11 +212,11 @@ async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Pr
  * Reasons why hosts do not answer requests properly, by name. A missing quorum, which affects all hosts, is reported for the ring
  * instead. A host that joins is not expected to be ready.
  */
-function unreadyOf(view: RingView, readiness: ReadinessOfHosts): ReadonlyMap<string, readonly string[]> {
+function unreadyOf(view: RingView, readiness: ReadinessOfHosts): ReadinessOfHosts {
   const isRingWell = partitionsBelowQuorum(view).length === 0
   const joining = new Set(hostsOfAll(view).flatMap(({ name, state }) => (state === 'joining' ? name : [])))
   const unready = [...readiness].filter(([name, { ready, serves }]) => !joining.has(name) && (!serves || (!ready && isRingWell)))
-  return new Map(unready.map(([name, { missing }]) => [name, missing]))
+  return new Map(unready)
 }
 
 /** Number of partition replicas that each host owns in its datacenter, by uid. */

@@ -1,5 +1,6 @@
 import { refTo } from '../../bus/bus.ts'
 import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Strain } from '../../actors/membership/host-protocol.ts'
 import { coordinatorAddressOf, hostNamed, type HostView, type RingView, startsOrStops } from '../../actors/ring/ring-view.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
@@ -43,6 +44,7 @@ export interface ProbeFault {
   readonly detail: string
   /** Whether this host cannot serve requests. False if it answers, but other hosts or a full disk cause the failure. */
   readonly isOwn: boolean
+  readonly strain?: Strain | undefined
 }
 
 /** Repeated probes of one operation on one data thread. */
@@ -197,7 +199,8 @@ export class HostProbe {
     series.failures++
     if (series.failures < probeTerms.failuresMin) return
     const isOwn = couldAnswer && !workingHostCodes.has(code)
-    series.fault = { thread: `data-${series.index}`, operation: series.operation, detail, isOwn }
+    const strain = isOverloaded ? 'overloaded' : code === 'timeout' ? 'late' : undefined
+    series.fault = { thread: `data-${series.index}`, operation: series.operation, detail, isOwn, strain }
   }
 
   /** Logs when failures begin, get another cause, and end, however many threads are affected. */

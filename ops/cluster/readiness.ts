@@ -1,4 +1,4 @@
-import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import type { HostReadiness, Strain } from '../../actors/membership/host-protocol.ts'
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
@@ -25,12 +25,20 @@ export function readinessOf(view: RingView | undefined, host: string, probed?: P
   if (view === undefined) return { ready: false, missing: ['the ring is not known yet'], serves: false }
   const own = ownMissing(view, host, probed)
   const missing = [...own, ...ringMissing(view, host), ...(probed?.faults ?? []).filter(fault => !fault.isOwn).map(textOf)]
-  return { ready: missing.length === 0, missing, serves: own.length === 0 }
+  const strain = strainOf(probed?.faults.filter(fault => fault.isOwn) ?? [])
+  return { ready: missing.length === 0, missing, serves: own.length === 0, ...(strain && { strain }) }
+}
+
+/** Undefined unless load can explain each of the faults. */
+function strainOf(faults: readonly ProbeFault[]): Strain | undefined {
+  const strains = faults.map(({ strain }) => strain)
+  if (strains.includes(undefined)) return undefined
+  return strains.includes('overloaded') ? 'overloaded' : strains[0]
 }
 
 /** Like a full disk, a table that takes no writes leaves the host serving. @param stall why it takes none; undefined if it does */
 export function withStall(readiness: HostReadiness, stall: string | undefined): HostReadiness {
-  return stall === undefined ? readiness : { ...readiness, ready: false, missing: [stall, ...readiness.missing] }
+  return stall === undefined ? readiness : { ready: false, missing: [stall, ...readiness.missing], serves: readiness.serves }
 }
 
 /** Reasons why this host cannot serve requests, regardless of other hosts. */

@@ -5,7 +5,7 @@ import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
 import { awayNames, hasStopped, isUp } from '../cluster/host-states.ts'
-import { strainOf } from '../cluster/host-strain.ts'
+import type { Strain } from '../../actors/membership/host-protocol.ts'
 import { healingText } from '../plans/healing-text.ts'
 import { reasonRow } from './health-row.ts'
 import { fullDiskPage } from './machine-rows.ts'
@@ -27,11 +27,6 @@ const strainWords = {
     cause: 'test requests time out, because of an overload or because something hangs',
     remedy: 'if the CPU or the disk is busy, send fewer requests, or add cores or hosts. If both are idle, look at the log'
   }
-}
-
-function strained(missing: readonly string[] | undefined): (typeof strainWords)['late'] | undefined {
-  const strain = strainOf(missing)
-  return strain && strainWords[strain]
 }
 
 /** The rows of the table of health for `health.reasons` of `/api/v1/cluster`. Each of them keeps a cluster from being healthy. */
@@ -119,17 +114,21 @@ export const reasonRows = {
     remedy: 'check its link for errors and other traffic, and whether it runs far from the other hosts'
   }),
   /** `missing` is that of the host's `/readyz`. */
-  host_unready: reasonRow<{ missing: readonly string[] }>({
+  host_unready: reasonRow<{ missing: readonly string[]; strain?: Strain }>({
     severity: 'problem',
     mayRefuse: true,
     holdsStop: true,
-    detail: ({ missing }) =>
-      strained(missing)?.detail ?? `${missing[0]}${missing.length > 1 ? ` (and ${missing.length - 1} more in its /readyz)` : ''}`,
-    named: (host, detail, { missing }) => (strained(missing) ? is(host, detail) : `${host}: ${detail}`),
+    detail: ({ missing, strain }) =>
+      strain
+        ? strainWords[strain].detail
+        : `${missing[0]}${missing.length > 1 ? ` (and ${missing.length - 1} more in its /readyz)` : ''}`,
+    named: (host, detail, { strain }) => (strain ? is(host, detail) : `${host}: ${detail}`),
     cause: 'its process runs, but its own test requests fail',
-    knownCause: ({ missing }) => strained(missing)?.cause,
-    remedy: ({ missing }) =>
-      strained(missing)?.remedy ?? 'follow its other findings; if it has none, look at its log, and restart it if this stays'
+    knownCause: ({ strain }) => strain && strainWords[strain].cause,
+    remedy: ({ strain }) =>
+      strain
+        ? strainWords[strain].remedy
+        : 'follow its other findings; if it has none, look at its log, and restart it if this stays'
   }),
   actor_crashing: reasonRow<{ actor: string; error: string }>({
     severity: 'problem',

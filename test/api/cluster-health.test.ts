@@ -7,7 +7,7 @@ import { fits } from '../patterns.ts'
 const ringWith = (changes: Readonly<Record<string, Partial<HostView>>>): RingView =>
   withHostChanges(ringOfHosts(['a', 'b', 'c', 'd']), changes)
 
-const codesOf = (view: RingView, unready = new Map<string, string[]>()) =>
+const codesOf = (view: RingView, unready = new Map<string, { missing: string[] }>()) =>
   clusterHealthOf(view, { unready }).reasons.map(({ code, host }) => (host === null ? code : `${code} ${host}`))
 
 t.test('health: four hosts up → healthy, without reasons', async t => {
@@ -19,11 +19,13 @@ t.test('health: one host down, joining, leaving or unready → unhealthy, and th
   t.same(codesOf(ringWith({ d: { state: 'suspect' } })), ['host_away d'])
   t.same(codesOf(ringWith({ c: { state: 'leaving' } })), ['host_moving c'])
   fits(t, clusterHealthOf(ringWith({ c: { state: 'joining' } })).reasons, [{ code: 'host_moving', host: 'c', phase: 'joining' }])
-  const unready = new Map([['a', ['gets are not answered']]])
+  const unready = new Map([['a', { missing: ['gets are not answered'] }]])
   fits(t, clusterHealthOf(ringWith({}), { unready }), {
     healthy: false,
     reasons: [{ code: 'host_unready', host: 'a', detail: 'a: gets are not answered' }]
   })
+  const strained = new Map([['a', { missing: ['gets fail'], strain: 'overloaded' as const }]])
+  fits(t, clusterHealthOf(ringWith({}), { unready: strained }).reasons, [{ strain: 'overloaded', detail: 'a is overloaded' }])
   t.same(codesOf(ringWith({ a: { state: 'down' } }), unready), ['host_away a'], 'a host that is down is not named twice')
 })
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import { readinessOf } from '../../ops/cluster/readiness.ts'
+import { readinessOf, withStall } from '../../ops/cluster/readiness.ts'
 import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
@@ -102,4 +102,19 @@ t.test('readiness: a newcomer, and a host that is down → the command that fits
   t.match(said({}, {}, { state: 'down' }), /b, c are down: run carillon doctor$/)
   for (const b of [{ isRemoving: true }, { isReplaced: true }, { standing: 'joining' }, { state: 'suspect' }] as const)
     t.equal(said(b), undefined)
+})
+
+t.test('readiness: probes fail → it names a strain only if load explains all of them, and the table takes writes', async t => {
+  const withFaults = (...strains: ('overloaded' | 'late' | undefined)[]) =>
+    readinessOf(ringWith({}), 'a', { isTried: true, faults: strains.map(strain => ({ ...threadSilent, strain })) })
+  const found = [
+    withFaults('late'),
+    withFaults('late', 'overloaded'),
+    withFaults('late', undefined),
+    withStall(withFaults('late'), 'it hangs')
+  ]
+  t.strictSame(
+    found.map(({ strain }) => strain),
+    ['late', 'overloaded', undefined, undefined]
+  )
 })

@@ -283,7 +283,7 @@ t.test('a clean stop and an overload → status and the doctor name them, and ad
     hosts: [{}, { state: 'down' }],
     reasons: [
       reasonOf('host_away', 'b', { state: 'down', stopped: true }),
-      reasonOf('host_unready', 'a', { missing: ['gets fail on data-0: overloaded', 'puts fail on data-0: overloaded'] })
+      reasonOf('host_unready', 'a', { missing: ['gets fail', 'puts fail'], strain: 'overloaded' })
     ]
   }
   for (const text of [await printed(trouble, 'status'), await printed(trouble, 'doctor')]) {

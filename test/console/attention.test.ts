@@ -4,8 +4,6 @@ import { type HealthReason, reasonOf } from '../../ops/findings/health-table.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { concernsAbout, healthOf } from '../../console/model/attention.ts'
 import { joinWords } from '../../console/model/plan-words.ts'
-import { timeoutFault } from '../../actors/coordinator/coordinator-state.ts'
-import { silentDoorText, unreportedText } from '../../ops/cluster/host-strain.ts'
 import { fits } from '../patterns.ts'
 
 function clusterOf(states: readonly string[], reasons: readonly HealthReason[], plan: unknown = null): ClusterShown {
@@ -183,23 +181,20 @@ t.test('hosts stopped cleanly → they are described so, and only the others may
 })
 
 t.test('an overload → one headline and one card for all hosts, and no advice to restart', async t => {
-  const refused = 'puts fail on data-1: the coordinator is overloaded and requests wait too long in its queue'
-  const late = `puts fail on data-0: ${timeoutFault('write', 2, 1, undefined).detail}`
-  const silent = 'gets fail on data-0: get: no answer within 2000 ms'
-  const cases: [string[][], string][] = [
-    [[[silent, late, refused]], 'host-1 is overloaded'],
-    [[[silentDoorText]], 'host-1 is not answering in time'],
-    [[[refused], [refused]], 'host-1 and host-2 are overloaded'],
-    [[[late], [unreportedText]], 'host-1 and host-2 are not answering in time'],
-    [[[silent], [refused]], 'host-1 and host-2 are overloaded or slow']
-  ]
-  for (const [faults, title] of cases) {
-    const reasons = faults.map((missing, at) => reasonOf('host_unready', `host-${at + 1}`, { missing }))
+  const missing = ['gets fail', 'puts fail']
+  for (const [strains, title] of [
+    [['overloaded'], 'host-1 is overloaded'],
+    [['late'], 'host-1 is not answering in time'],
+    [['overloaded', 'overloaded'], 'host-1 and host-2 are overloaded'],
+    [['late', 'late'], 'host-1 and host-2 are not answering in time'],
+    [['late', 'overloaded'], 'host-1 and host-2 are overloaded or slow']
+  ] as const) {
+    const reasons = strains.map((strain, at) => reasonOf('host_unready', `host-${at + 1}`, { missing, strain }))
     const health = healthOf(clusterOf(['up', 'up'], reasons), [])
     fits(t, health, { sentence: `${title}, so some requests may fail.`, concerns: [{ title, next: /send fewer requests/i }] })
     t.notMatch(JSON.stringify(health), /restart/i)
   }
-  const stalled = reasonOf('host_unready', 'a', { missing: ['the table cannot be written', refused, late] })
+  const stalled = reasonOf('host_unready', 'a', { missing: ['the table cannot be written', ...missing] })
   t.equal(stalled.detail, 'a: the table cannot be written (and 2 more in its /readyz)')
 })
 

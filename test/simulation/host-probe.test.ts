@@ -70,7 +70,7 @@ t.test(
     t.ok(await until(() => !readiness().serves, knownMsMax))
     fits(t, readiness(), { ready: false, missing: [/^gets fail on data-1: .*no answer within 2000 ms/] })
     t.ok(await until(() => probe.faults.some(({ operation }) => operation === 'put'), 2 * probeTerms.putEveryMs))
-    t.ok(probe.faults.every(({ thread, isOwn }) => thread === 'data-1' && isOwn))
+    t.ok(probe.faults.every(({ thread, isOwn, strain }) => thread === 'data-1' && isOwn && strain === 'late'))
     t.ok(failures() >= 4)
 
     cluster.network.detach(threadAddressOf('h1', 'data-1'))
