@@ -2,7 +2,6 @@ import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import { awayNames, hasStopped } from '../../ops/cluster/host-states.ts'
-import type { Strain } from '../../actors/membership/host-protocol.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -209,7 +208,7 @@ function asOneJoin(parts: readonly Concern[]): readonly Concern[] {
 const namedMax = 4
 const namesShown = 8
 
-export function strainIn(reason: HealthReason): Strain | undefined {
+export function strainIn(reason: HealthReason): Extract<HealthReason, { code: 'host_unready' }>['strain'] {
   return reason.code === 'host_unready' ? reason.strain : undefined
 }
 

@@ -57,7 +57,7 @@ t.test('a host: more connections than descriptors, then no descriptor while a th
   for (const socket of sockets) socket.destroy()
 
   allow(20)
-  t.notOk(await works(store.admin('metrics')))
+  t.ok(await works(store.admin('metrics')), 'metrics need no descriptor')
   inject(cluster, name, 'system', { kind: 'exit' })
   await until('the thread waits', async () =>
     JSON.stringify(await store.admin('log', { host: name }).catch(() => '')).includes('cannot restart yet')
