@@ -11,6 +11,7 @@ const keptBytes = Object.freeze({ table: 2 * 1024 * 1024, file: 1.25 * 1024 * 10
 export class Reserve {
   readonly path: string
   #lentBytes = 0
+  #lastTurn: Promise<unknown> = Promise.resolve()
 
   constructor(directory: string) {
     this.path = join(directory, 'reserve')
@@ -18,6 +19,13 @@ export class Reserve {
 
   get bytes(): number {
     return statSync(this.path, { throwIfNoEntry: false })?.size ?? 0
+  }
+
+  /** Runs `work` once all earlier work has ended, so that none of it takes the space that was lent to another. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#lastTurn.then(work)
+    this.#lastTurn = done.catch(() => {})
+    return done
   }
 
   /** Frees space, which the borrower should take at once, before the logs do. @returns false if it has too little */

@@ -55,7 +55,13 @@ export function commitRoomOf(availableBytes: number): number {
  * @returns the bytes that commits may now take, at least `neededBytes`
  * @throws {Error} with the code `ENOSPC` if there is no such room
  */
-export async function secureRoom(path: string, { usedBytes, neededBytes, isPart, reserve }: WantedRoom): Promise<number> {
+export function secureRoom(path: string, wanted: WantedRoom): Promise<number> {
+  const take = (): Promise<number> => takeRoom(path, wanted)
+  // Several parts are written at once.
+  return wanted.reserve?.inTurn(take) ?? take()
+}
+
+async function takeRoom(path: string, { usedBytes, neededBytes, isPart, reserve }: WantedRoom): Promise<number> {
   const wantedBytes = neededBytes + (isPart ? 0 : commitsAhead * commitRoom(path))
   const isOverwritten = process.platform === 'linux' && overwriting.includes(statfsSync(path).type)
   const zerosUpTo = (bytes: number): Buffer => Buffer.alloc(Math.max(0, usedBytes + bytes - statSync(path).size))

@@ -9,8 +9,10 @@ import { withoutTableFiles } from '../../bus/server/inherited-files.ts'
 import { releaseReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
 import { keyOfText } from '../../model/key.ts'
 import { diskSpace } from '../../storage/directory/disk-space.ts'
+import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { Reserve } from '../../storage/directory/reserve.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
+import { secureRoom } from '../../storage/table/table-room.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { entriesOf, partFile } from '../../storage/table/table.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
@@ -101,6 +103,38 @@ t.test(
     }
   }
 )
+
+t.test('full disk: eight parts need room at once → none takes what the reserve has lent to another', needsRoot(), async t => {
+  const disk = mounted(t, 'size=16m')
+  const reserve = new Reserve(disk)
+  reserve.grow(8 * mebibyte)
+  const paths = Array.from({ length: 8 }, (_, part) => join(disk, `part-${part}`))
+  for (const path of paths) fs.writeFileSync(path, '')
+  fillDisk(join(disk, 'others'))
+  // An append in Node's pool may run at any moment. Here each one runs in the worst: just after space was lent.
+  const appends: (() => void)[] = []
+  const { appendFile } = fs.promises
+  const { truncateSync } = fs
+  const pool = t.capture(fs.promises, 'appendFile', (...call: Parameters<typeof fs.appendFileSync>) => {
+    if (call[0] === paths[0]) return appendFile(...(call as Parameters<typeof appendFile>))
+    return new Promise<void>(done => {
+      const append = (): void => done(void failureOf(() => fs.appendFileSync(...call)))
+      appends.push(append)
+      setTimeout(() => appends.splice(0).forEach(each => each()), 100)
+    })
+  })
+  const lending = t.capture(fs, 'truncateSync', (path: string, bytes: number) => {
+    truncateSync(path, bytes)
+    for (const append of appends.splice(0)) append()
+  })
+  syncBuiltinESMExports()
+  t.teardown(() => {
+    for (const { restore } of [pool, lending]) restore()
+    syncBuiltinESMExports()
+  })
+  const wanted = { usedBytes: 0, neededBytes: mebibyte / 4, isPart: true, reserve }
+  t.same(await Promise.all(paths.map(path => secureRoom(path, wanted))), Array(8).fill(mebibyte / 4))
+})
 
 t.test(
   'nearly full disk: a part has shrunk to little → it is compacted with a twentieth of the disk free',
