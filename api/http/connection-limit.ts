@@ -43,7 +43,8 @@ export class ConnectionLimit {
   watch(server: Server): void {
     this.#servers.add(server)
     const usualMs = (server as CheckedServer).connectionsCheckingInterval
-    server.on('connection', (socket: Socket) => {
+    // Before Node's own listener: newer versions of Node would count the new connection as idle, and close it with the others.
+    server.prependListener('connection', (socket: Socket) => {
       this.#accept(socket)
       if (this.#open.size >= manyConnections) checkTimeouts(server, timeoutsCheckedMsMin)
       else if (this.#open.size <= fewConnections) checkTimeouts(server, usualMs)
@@ -61,7 +62,8 @@ export class ConnectionLimit {
     const isExhausted = isFull && isAtReserve('replacing')
     if ((isFull && this.#open.size > 0 && !this.#makeRoom()) || isExhausted) {
       this.#closed.new.add()
-      socket.destroy()
+      // Node's listener is still to come, and needs an open socket.
+      process.nextTick(() => socket.destroy())
       return
     }
     const client = clientOf(socket)
