@@ -6,9 +6,13 @@ type Labels = Readonly<Record<string, string>>
 /** @see https://prometheus.io/docs/instrumenting/exposition_formats/ */
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
 
+const metricName = /^[a-z_:][\w:]*$/i
+const labelName = /^[a-z_]\w*$/i
+
 /**
  * The metrics of all threads as one page. Names get the prefix, and series with equal labels are merged.
  * @param labels added to every series, for example the host
+ * @throws {TypeError} if Prometheus would refuse the name of a metric or label, and with it the whole page
  */
 export async function prometheusText(
   threads: readonly (readonly MetricSnapshot[])[],
@@ -17,7 +21,7 @@ export async function prometheusText(
 ): Promise<string> {
   const families = mergedMetrics(threads).toSorted((a, b) => Number(a.type === 'histogram') - Number(b.type === 'histogram'))
   const texts = families.map(family => {
-    const name = `${prefix}${family.name}`
+    const name = checked(`${prefix}${family.name}`, metricName)
     const lines = (family.type === 'histogram' ? histogramLines : valueLines)(name, family, labels)
     return [`# HELP ${name} ${escaped(family.help)}`, `# TYPE ${name} ${family.type}`, ...lines].join('\n')
   })
@@ -51,10 +55,18 @@ function numberText(value: number): string {
 }
 
 function labelText(labels: Labels): string {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value).replaceAll('"', '\\"')}"`)
+  const pairs = Object.entries(labels).map(
+    ([name, value]) => `${checked(name, labelName)}="${escaped(value).replaceAll('"', '\\"')}"`
+  )
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
 }
 
-function escaped(text: string): string {
-  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
+function checked(name: string, pattern: RegExp): string {
+  if (pattern.test(name)) return name
+  throw new TypeError(`${JSON.stringify(name)} is no name for Prometheus: use letters, digits and _, and begin with a letter`)
+}
+
+/** @param text programs without types also pass numbers */
+function escaped(text: string | number): string {
+  return String(text).replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 }

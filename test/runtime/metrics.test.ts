@@ -53,6 +53,17 @@ t.test('metrics: odd labels and numbers → the exact text, with histograms last
   ])
 })
 
+t.test('metrics: a name that Prometheus refuses → an error that quotes it; a number as a label → its text', async t => {
+  const textOf = (name: string, labels: object): Promise<string> => {
+    const metrics = new MetricRegistry()
+    metrics.gauge(name, 'G', labels as Record<string, string>).set(1)
+    return prometheusText([metrics.snapshot()])
+  }
+  await t.rejects(textOf('queue-depth', {}), /"carillon_queue-depth" is no name/)
+  await t.rejects(textOf('depth', { 'queue:name': 'a' }), /"queue:name" is no name/)
+  t.match(await textOf('depth', { shard: 7 }), 'carillon_depth{shard="7"} 1')
+})
+
 t.test('metrics: gauges of two threads → combined as each declares: sum, maximum or minimum', async t => {
   const threads = [3, 8].map(n => {
     const metrics = new MetricRegistry()
