@@ -277,7 +277,10 @@ export class TableSpace {
     const size = copyBytes + keptBytes
     if (size <= freeBytes) return undefined
     const needs = `a compaction needs ${bytesText(copyBytes)} for a copy of ${what} and ${bytesText(keptBytes)} for writes meanwhile`
-    const remedy = `free ${bytesText(size - freeBytes)}, enlarge the disk, or delete keys first`
+    // Deletes make the copy smaller, but free nothing outside the table's files.
+    const wouldEmptyFit = roomForCopy(this.#parts.directory, 0).keptBytes < freeBytes
+    const others = wouldEmptyFit ? ', enlarge the disk, or delete keys first' : ' of other files, or enlarge the disk'
+    const remedy = `free ${bytesText(size - freeBytes)}${others}`
     const detail = `${needs}, but the disk has only ${bytesText(freeBytes)} free: ${remedy}`
     return fault('storage_full', detail, { size, limit: freeBytes, outcome: 'refused' })
   }
