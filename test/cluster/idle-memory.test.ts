@@ -4,7 +4,8 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { startCluster } from './cluster-rig.ts'
 
-const limitMb = 150
+/** After Node 24, the program itself is larger, and malloc keeps more of the memory that V8 has freed. */
+const limitMb = Number.parseInt(process.versions.node, 10) <= 24 ? 150 : 170
 
 t.test(
   `idle memory: a host of a local cluster → its process tree, nats-server included, takes at most ${limitMb} MB`,
