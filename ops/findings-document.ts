@@ -95,7 +95,7 @@ const members: Readonly<Record<HealthCode, string>> = {
     '`full` (the hosts), `partitions` that refuse writes, `of`; `blocking`, if hosts [stop the puts of all their keys](failure-modes.md#a-disk-is-full-or-fails)',
   founding: '`joined`, `of`',
   datacenter_leaving: '`dc`, `phase`: `closed` or `removed`',
-  host_away: '`state`: `suspect` or `down`; `stopped` after a clean stop',
+  host_away: '`state`: `suspect` or `down`; `stopped` if it had announced a stop',
   host_degraded: '`cause`: `disk_slow` or `disk_hangs`; `piled_up`',
   network_slow: '',
   host_unready: '`missing`, as in `/readyz`; `strain`, if load may be the cause: `overloaded` or `late`',

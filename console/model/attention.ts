@@ -250,7 +250,7 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   const fate = silent.length === 1 ? 'its process has ended or hangs' : 'their processes have ended or hang'
   const who = isMany || stopped.length > 0 ? listed(silent, namesShown) : 'them'
   const causes = [
-    ...(stopped.length === 0 ? [] : [`${listed(stopped, namesShown)} stopped cleanly.`]),
+    ...(stopped.length === 0 ? [] : [`${listed(stopped, namesShown)} had announced a stop.`]),
     ...(silent.length === 0 ? [] : [`There is no answer from ${who}: ${fate}, or the network is cut.`])
   ]
   const about = {
@@ -295,7 +295,7 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   }
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
-    const state = away.every(name => hasStopped(name, cluster)) ? 'down after a clean stop' : areDown ? 'down' : 'not answering'
+    const state = away.every(name => hasStopped(name, cluster)) ? 'down after a planned stop' : areDown ? 'down' : 'not answering'
     const effect = findings.some(({ code }) => code === 'bucket_unmet')
       ? 'and some buckets need more replicas than are up'
       : servesAll

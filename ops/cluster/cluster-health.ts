@@ -151,6 +151,8 @@ type Unreadiness = Pick<HostReadiness, 'missing' | 'strain'>
 
 function unreadyReasons(host: HostView, why: Unreadiness | undefined): HealthReason[] {
   if (why === undefined || !isReachable(host)) return []
+  // It falls silent some seconds before the others count it as away.
+  if (host.isStopping === true) return [reasonOf('host_unready', host.name, { missing: ['it is stopping'] })]
   return [reasonOf('host_unready', host.name, { missing: why.missing, ...(why.strain && { strain: why.strain }) })]
 }
 

@@ -11,7 +11,7 @@ export function awayNames(hosts: readonly HostOutline[]): string[] {
 
 type Reasoned = Pick<ClusterOutline, 'health'>
 
-/** Whether a host is away after a clean stop. */
+/** Whether a host is away after it has announced a stop. */
 export function hasStopped(name: string, { health }: Reasoned): boolean {
   return health?.reasons.some(({ host, stopped }) => host === name && stopped === true) === true
 }

@@ -79,13 +79,13 @@ export const reasonRows = {
     remedy: ({ dc = 'NAME' }) =>
       `complete that with carillon remove --datacenter ${dc}; until it has handed its data over, its hosts have to run`
   }),
-  /** `stopped` is set if the host that answers has heard of a clean stop. */
+  /** `stopped` is set if the host that answers has heard that it was stopping. Nothing tells whether that stop came to its end. */
   host_away: reasonRow<{ state: 'down' | 'suspect'; stopped?: true }>({
     severity: 'problem',
     mayRefuse: false,
     holdsStop: true,
     detail: ({ state, stopped }) =>
-      stopped ? 'down after a clean stop' : state === 'down' ? 'down' : 'does not answer and may be down',
+      stopped ? 'down after a planned stop' : state === 'down' ? 'down' : 'does not answer and may be down',
     named: (host, detail, { state, stopped }) => (stopped || state === 'down' ? is(host, detail) : `${host} ${detail}`),
     cause: 'the other hosts get no answer: a process has ended or hangs, or the network is cut',
     knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
@@ -223,7 +223,8 @@ export function awayRemedy(
   called: Pick<HostOutline, 'name' | 'zone'> = host
 ): string {
   const isStopped = hasStopped(host.name, cluster)
-  if (host.state === 'suspect') return isStopped ? 'start it again' : 'it may only be slow: look again in a few seconds'
+  const start = isStopped ? 'start it again once its process has ended' : 'start it again, or restart it if it hangs'
+  if (host.state === 'suspect') return isStopped ? start : 'it may only be slow: look again in a few seconds'
   const { name, zone } = called
   const { successor } = host
   if (successor !== undefined)
@@ -236,7 +237,7 @@ export function awayRemedy(
     cost === undefined
       ? `run carillon remove ${name}${host.partitions === 0 ? '' : `, or ${replacing}`}`
       : `${replacing}; or run carillon remove ${name} --accept-loss, which ${cost}`
-  return `start it again${isStopped ? '' : ', or restart it if it hangs'}. Only if it will never return: ${ways}`
+  return `${start}. Only if it will never return: ${ways}`
 }
 
 /** A commit carries out all staged changes, and nothing can be staged while a plan runs. */

@@ -111,9 +111,18 @@ t.test('health: a disk has no room for a move → a reason only if its host has 
   t.same([withN(4, 3), withN(2, 3)], [['move_lacks_room c', 'move_lacks_room d'], []])
 })
 
-t.test('health: one host is down after a clean stop, and one crashed while it started → only the first has stopped', async t => {
-  const reasonsOf = (more: Partial<HostView>) =>
-    clusterHealthOf(ringWith({ b: { state: 'down', isAside: true, ...more } })).reasons
-  fits(t, reasonsOf({ isStopping: true }), [{ detail: 'b is down after a clean stop', state: 'down', stopped: true }])
-  fits(t, reasonsOf({}), [{ detail: 'b is down' }])
+t.test('health: a host that stops has fallen silent, and still counts as up → it is not taken for overloaded', async t => {
+  const unready = new Map([['b', { missing: ['it does not report'], strain: 'late' as const }]])
+  const { reasons } = clusterHealthOf(ringWith({ b: { isAside: true, isStopping: true } }), { unready })
+  fits(t, reasons, [{ code: 'host_unready', detail: 'b: it is stopping', strain: undefined }])
 })
+
+t.test(
+  'health: one host is down after a planned stop, and one crashed while it started → only the first has stopped',
+  async t => {
+    const reasonsOf = (more: Partial<HostView>) =>
+      clusterHealthOf(ringWith({ b: { state: 'down', isAside: true, ...more } })).reasons
+    fits(t, reasonsOf({ isStopping: true }), [{ detail: 'b is down after a planned stop', state: 'down', stopped: true }])
+    fits(t, reasonsOf({}), [{ detail: 'b is down' }])
+  }
+)

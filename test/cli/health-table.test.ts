@@ -287,7 +287,7 @@ t.test('a clean stop and an overload → status and the doctor name them, and ad
     ]
   }
   for (const text of [await printed(trouble, 'status'), await printed(trouble, 'doctor')]) {
-    t.match(text, /b(?::| is) down after a clean stop$/m)
+    t.match(text, /b(?::| is) down after a planned stop$/m)
     t.match(text, /a(?::| is) overloaded$/m)
     t.notMatch(text, /restart/)
   }

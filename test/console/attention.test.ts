@@ -172,11 +172,13 @@ t.test('a datacenter lags → an effect only if none of its hosts is up', async 
 t.test('hosts stopped cleanly → they are described so, and only the others may hang', async t => {
   const stopped = reasonOf('host_away', 'host-2', { state: 'down', stopped: true })
   fits(t, healthOf(clusterOf(['up', 'down'], [stopped]), []), {
-    sentence: 'host-2 is down after a clean stop, but every key can still be read and written.',
-    concerns: [{ cause: 'It told the other hosts that it was stopping.', next: /^Start it again\. Only if/ }]
+    sentence: 'host-2 is down after a planned stop, but every key can still be read and written.',
+    concerns: [
+      { cause: 'It told the other hosts that it was stopping.', next: /^Start it again once its process has ended\. Only if/ }
+    ]
   })
   fits(t, healthOf(clusterOf(['up', 'down', 'down'], [stopped, downReason('host-3')]), []).concerns, [
-    { cause: /^host-2 stopped cleanly\. There is no answer from host-3: its process/ }
+    { cause: /^host-2 had announced a stop\. There is no answer from host-3: its process/ }
   ])
 })
 
