@@ -75,10 +75,10 @@ function usedBytesOf(disk: string): number {
 }
 
 t.test(
-  'room: 4 disks at 85 % → a leave and a higher n are refused; forced, the leave waits, and deletes work throughout',
+  'room: 4 disks at 90 % → a leave and a higher n are refused; forced, the leave waits, and deletes work throughout',
   needsRoot(),
   async t => {
-    const { run, plan, failedSets, failedDeletes, missing } = await fullCluster(t, 4, 0.85)
+    const { run, plan, failedSets, failedDeletes, missing } = await fullCluster(t, 4, 0.9)
     await run('leave', 'host-4')
     await until('the hosts know the disks', async () => (await plan())?.disks?.filter(({ fits }) => !fits).length === 3, 30_000)
     t.match((await run('plan')).text, /DISK USED AT MOST AFTER MARK host-1 .* no room the plan would fill host-1, host-2, host-3/)
