@@ -44,7 +44,7 @@ export function joinWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>,
     return `A new host cannot join until ${oneLine(listed(away))} ${away.length === 1 ? 'is' : 'are'} back, replaced or removed.`
   const isMoving = local.some(({ state, waiting }) => state === 'leaving' || (state === 'joining' && !waiting))
   if (isMoving || (plan !== null && plan.state !== 'staged')) return 'A new host may have to wait for the change in progress.'
-  return 'A new host joins as soon as it starts, if the data fits on the disks.'
+  return 'A new host joins as soon as it starts, if the data fits on the disks and the cluster does not make newcomers wait.'
 }
 
 export interface JoinEstimate {
