@@ -84,11 +84,13 @@ check_zones() {
     return 0
   fi
   used=$(of_pods '' '{.items[*].spec.nodeName}') || return 1
-  why=$(echo "$nodes" | awk -F , -v used=" $used " -v tolerated=" $tolerated " -v skew="$skew" -v affinity="${affinity:+1}" '
+  why=$(echo "$nodes" | awk -F , -v used=" $used " -v tolerated="$tolerated" -v skew="$skew" -v affinity="${affinity:+1}" '
+    # A toleration without a key covers every taint.
+    BEGIN { tolerates_all = tolerated ~ /[{]("effect":"[A-Za-z]*",)?("key":"",)?"operator"/ }
     NF == 0 { next }
     { has_pod = index(used, " " $1 " ") > 0 }
     $2 == "" { if (has_pod) bare = $1; next }
-    { for (at = split($3, taints, " "); at > 0; at--) if (!index(tolerated, " " taints[at] " ")) next }
+    !tolerates_all { for (at = split($3, taints, " "); at > 0; at--) if (!index(tolerated, "\"key\":\"" taints[at] "\"")) next }
     has_pod || !affinity { if (!($2 in pods)) zones[++count] = $2; pods[$2] += has_pod }
     END {
       for (at = 1; at <= count; at++) {
@@ -120,7 +122,7 @@ if [ "${autoscale:-off}" != off ] && ! printf '%s\n' "$manifests" | grep -q 'nam
   fail "$1 would turn autoscaling off: name deploy/kubernetes/autoscale, or run \`kubectl apply -k $1\` first if you mean it"
 fi
 spec=.spec.template.spec
-placement=$(of_manifests "{$spec.topologySpreadConstraints}|{$spec.nodeSelector}|{$spec.tolerations[*].key}|\
+placement=$(of_manifests "{$spec.topologySpreadConstraints}|{$spec.nodeSelector}|{$spec.tolerations}|\
 {$spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution}")
 IFS='|' read -r constraints selector tolerated affinity << END
 $placement

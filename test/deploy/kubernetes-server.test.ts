@@ -201,10 +201,12 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
     await t.rejects(tryUpdate(overlay('selecting', 'autoscale', { nodeSelector: { pool: 'data' } })), accepted)
     await shell('kubectl taint node c1 reserved:NoSchedule')
     await t.rejects(tryUpdate(), accepted)
-    await t.rejects(
-      tryUpdate(overlay('tolerant', 'autoscale', { tolerations: [{ key: 'reserved', operator: 'Exists' }] })),
-      uneven
-    )
+    for (const [key, outcome] of [
+      ['reserved', uneven],
+      [undefined, uneven],
+      ['other', accepted]
+    ] as const)
+      await t.rejects(tryUpdate(overlay(`tolerant-${key}`, 'autoscale', { tolerations: [{ key, operator: 'Exists' }] })), outcome)
     await shell(`kubectl label node b1 ${zoneKey}-`)
     await t.rejects(tryUpdate(), /the node b1 has no zone/)
     await shell(`${documented('kubernetes', 'ScheduleAnyway').trim()} --wait=false`)
