@@ -43,7 +43,9 @@ export function watchReserve(directory: string): () => void {
       if (wanted <= size) return
       HeldDirectory.checkAround(reserve.path)
       if (reserve.grow(wanted - size) === wanted - size) return
+      const wasFilledMeanwhile = fillableBytes(directory) < tight.freeBytesMin
       truncateSync(reserve.path, size)
+      if (wasFilledMeanwhile) return
     } catch {
       // The directory cannot be used, which writes report.
     }

@@ -94,6 +94,8 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
     rmSync(others)
     await resumed()
     await moved()
+    // If the disk was filled many times, the values may have left too little for all of the reserve.
+    execFileSync('mount', ['-o', 'remount,size=1g', disk])
     await until('the reserve is back', () => statSync(reserve, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
   }
   await writeAndFill(() => fillDisk(others))

@@ -1,7 +1,8 @@
-import { readFileSync, rmSync, statSync } from 'node:fs'
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { replaceWithReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
+import { Reserve } from '../../storage/directory/reserve.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { throwsWith } from '../patterns.ts'
 
@@ -28,3 +29,28 @@ t.test('reserve: a file is replaced again and again on a disk that stays full �
   keepReserve()
   t.equal(statSync(reserve).size, 8 * mebibyte, 'it is refilled once there is room')
 })
+
+for (const [cause, refilledBytes] of [
+  ['another program’s files', 8 * mebibyte],
+  ['a quota', 0]
+] as const)
+  t.test(
+    `reserve: its filling fails because of ${cause} → the next check gives it ${refilledBytes} bytes`,
+    needsRoot(),
+    async t => {
+      const disk = mounted(t, 'size=48m')
+      const [reserve, others] = [new Reserve(disk), join(disk, 'others')]
+      const keepReserve = watchReserve(disk)
+      const { restore } = t.capture(Reserve.prototype, 'grow', () => {
+        writeFileSync(reserve.path, 'a beginning')
+        if (cause !== 'a quota') fillDisk(others)
+        return reserve.bytes
+      })
+      keepReserve()
+      restore()
+      t.equal(reserve.bytes, 0)
+      rmSync(others, { force: true })
+      keepReserve()
+      t.equal(reserve.bytes, refilledBytes)
+    }
+  )
