@@ -111,17 +111,14 @@ t.test('full disk: eight parts need room at once → none takes what the reserve
   const paths = Array.from({ length: 8 }, (_, part) => join(disk, `part-${part}`))
   for (const path of paths) fs.writeFileSync(path, '')
   fillDisk(join(disk, 'others'))
-  // An append in Node's pool may run at any moment. Here each one runs in the worst: just after space was lent.
+  // An append in Node's pool may run at any moment. Here those that overlap the first run in the worst: just after its loan.
   const appends: (() => void)[] = []
   const { appendFile } = fs.promises
   const { truncateSync } = fs
   const pool = t.capture(fs.promises, 'appendFile', (...call: Parameters<typeof fs.appendFileSync>) => {
-    if (call[0] === paths[0]) return appendFile(...(call as Parameters<typeof appendFile>))
-    return new Promise<void>(done => {
-      const append = (): void => done(void failureOf(() => fs.appendFileSync(...call)))
-      appends.push(append)
-      setTimeout(() => appends.splice(0).forEach(each => each()), 100)
-    })
+    const hasLent = reserve.bytes < 8 * mebibyte
+    if (call[0] === paths[0] || hasLent) return appendFile(...(call as Parameters<typeof appendFile>))
+    return new Promise<void>(done => appends.push(() => done(void failureOf(() => fs.appendFileSync(...call)))))
   })
   const lending = t.capture(fs, 'truncateSync', (path: string, bytes: number) => {
     truncateSync(path, bytes)
