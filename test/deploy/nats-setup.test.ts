@@ -14,6 +14,7 @@ import { type InstallWay, readyNatsServer, type SetupOptions } from '../../deplo
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 import t, { type Test } from 'tap'
+import { unless } from '../abilities.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 
 // Downloads must reach only the servers of these tests.
@@ -185,13 +186,15 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
   await install(release)
   t.match(execFileSync(program, { encoding: 'utf8' }), 'here')
 
-  const proxied = { ...release, url: `${base}/proxied` }
-  t.teardown(() => delete process.env['ALL_PROXY'])
-  process.env['ALL_PROXY'] = base
-  await t.resolves(install(proxied), 'through a proxy')
-  await rejectsWith(t, install({ ...proxied, sha256: '0'.repeat(64) }), { message: /it was not installed/ })
-  process.env['ALL_PROXY'] = base.replace('http://', 'unknown://ann:secret@')
-  await rejectsWith(t, install(proxied), { message: /^(?!.*secret)curl: .*\(ALL_PROXY is set\)$/ })
+  await t.test('a proxy is set → curl downloads through it', { skip: unless('curl') }, async t => {
+    const proxied = { ...release, url: `${base}/proxied` }
+    t.teardown(() => delete process.env['ALL_PROXY'])
+    process.env['ALL_PROXY'] = base
+    await t.resolves(install(proxied), 'through a proxy')
+    await rejectsWith(t, install({ ...proxied, sha256: '0'.repeat(64) }), { message: /it was not installed/ })
+    process.env['ALL_PROXY'] = base.replace('http://', 'unknown://ann:secret@')
+    await rejectsWith(t, install(proxied), { message: /^(?!.*secret)curl: .*\(ALL_PROXY is set\)$/ })
+  })
 })
 
 t.test('nats-server release: Linux and macOS → pinned with its checksum; Windows → none', async t => {
@@ -208,7 +211,7 @@ t.test('nats-server release: Linux and macOS → pinned with its checksum; Windo
 t.test('installation: interrupted → the processes that it started end, too', async t => {
   const controller = new AbortController()
   const marker = join(t.testdir(), 'started')
-  const ended = programRunner(controller.signal)('sh', ['-c', `sleep 600 & echo $! > ${marker}; wait`])
+  const ended = programRunner(controller.signal)('sh', ['-c', 'sleep 600 & echo $! > "$0"; wait', marker])
   await until('the start of the process', () => existsSync(marker) && readFileSync(marker, 'utf8') !== '')
   controller.abort()
   // The output closes once the last process that holds it is gone.

@@ -1,0 +1,44 @@
+// What a test may need beyond Node. Each `unless…` tries an ability, and returns the reason to skip, or false. The user id does not
+// tell: in a container, root may not mount.
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+
+type Skip = string | false
+
+const trials = new Map<string, Skip>()
+
+/** The folder on the PATH that has the program. */
+export function folderOf(program: string): string | undefined {
+  return (process.env['PATH'] ?? '').split(delimiter).find(folder => existsSync(join(folder, program)))
+}
+
+export function unless(...programs: string[]): Skip {
+  const missing = programs.find(program => folderOf(program) === undefined)
+  return missing !== undefined && `${missing} is not on PATH`
+}
+
+export function unlessMounting(): Skip {
+  return unlessAbleTo('mount a tmpfs', 'mkdir disk && mount -t tmpfs -o size=1m tmpfs disk && umount -l disk')
+}
+
+export function unlessPowerCuts(): Skip {
+  return unlessMounting() || unless('python3', 'mkfs.ext4') || unlessAbleTo('use a loop device', 'test -w "$(losetup -f)"')
+}
+
+export function unlessChangingOwners(): Skip {
+  return unlessAbleTo('give a file to another user', 'touch file && chown 4242:4242 file')
+}
+
+/** Runs the script once for each process, in an empty folder. */
+function unlessAbleTo(action: string, script: string): Skip {
+  let skip = trials.get(action)
+  if (skip === undefined) {
+    const cwd = mkdtempSync(join(tmpdir(), 'carillon-trial-'))
+    skip = spawnSync('sh', ['-c', script], { cwd, stdio: 'ignore' }).status !== 0 && `this process cannot ${action}`
+    rmSync(cwd, { recursive: true })
+    trials.set(action, skip)
+  }
+  return skip
+}
