@@ -1,4 +1,4 @@
-// test: seconds 600
+// test: gate, seconds 600
 import { lastRelease } from './earlier-build.ts'
 import { testEarlierData } from './earlier-data.ts'
 

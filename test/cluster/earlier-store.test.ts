@@ -58,7 +58,7 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
 /** The last release whose files of state had the ending `.json`. */
 const withJsonFiles = 'a0afe6ae'
 
-for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', lastRelease]) {
+for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f044', lastRelease]) {
   const title = `a directory of openStore in ${commit} → every kind of value is there and can be changed, and that release opens it again`
   await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const data = join(temporaryDirectory(t), 'store')
@@ -81,39 +81,40 @@ for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', lastRel
   })
 }
 
-await t.test(
-  "sessions of the last release → they stay, and each adapter sees the other's saves and logouts",
-  { skip },
-  async t => {
-    const data = join(temporaryDirectory(t), 'store')
-    const module = new URL('../api/adapters/express-session.js', pathToFileURL(await buildOf(lastRelease)))
-    const { default: EarlierSessions } = (await import(module.href)) as { default: typeof SessionStore }
-    const session = (visits: number) => ({ cookie: { originalMaxAge: null }, visits })
-    const save = (sessions: SessionStore, id: string, visits: number) =>
-      sessions.set(id, sessions.createSession({ sessionID: id } as never, session(visits)))
-    const visitsIn = async (sessions: SessionStore) =>
-      Object.fromEntries((await sessions.all()).map(({ id, visits }) => [id, visits]))
+for (const commit of ['4711f044', lastRelease])
+  await t.test(
+    `sessions of ${commit} → they stay, and each adapter sees the other's saves and logouts`,
+    { skip: await unlessInHistory(commit) },
+    async t => {
+      const data = join(temporaryDirectory(t), 'store')
+      const module = new URL('../api/adapters/express-session.js', pathToFileURL(await buildOf(commit)))
+      const { default: EarlierSessions } = (await import(module.href)) as { default: typeof SessionStore }
+      const session = (visits: number) => ({ cookie: { originalMaxAge: null }, visits })
+      const save = (sessions: SessionStore, id: string, visits: number) =>
+        sessions.set(id, sessions.createSession({ sessionID: id } as never, session(visits)))
+      const visitsIn = async (sessions: SessionStore) =>
+        Object.fromEntries((await sessions.all()).map(({ id, visits }) => [id, visits]))
 
-    await using earlier = await (await libraryOf(lastRelease)).openStore({ data, ...patient })
-    const written = new EarlierSessions({ store: earlier })
-    for (const id of ['new', 'saved', 'touched', 'ended', 'reused']) await written.set(id, session(1))
-    await Promise.all([
-      save(written, 'saved', 2),
-      written.touch('touched', session(1)),
-      written.destroy('ended'),
-      written.destroy('reused')
-    ])
-    await written.set('reused', session(3))
-    await earlier.close()
+      await using earlier = await (await libraryOf(commit)).openStore({ data, ...patient })
+      const written = new EarlierSessions({ store: earlier })
+      for (const id of ['new', 'saved', 'touched', 'ended', 'reused']) await written.set(id, session(1))
+      await Promise.all([
+        save(written, 'saved', 2),
+        written.touch('touched', session(1)),
+        written.destroy('ended'),
+        written.destroy('reused')
+      ])
+      await written.set('reused', session(3))
+      await earlier.close()
 
-    await using store = await openStore({ data, ...patient })
-    const [before, now] = [new EarlierSessions({ store }), new SessionStore({ store })]
-    t.strictSame(await visitsIn(now), { new: 1, saved: 2, touched: 1, reused: 3 })
-    await Promise.all([before.destroy('new'), now.destroy('touched')])
-    await Promise.all([save(now, 'new', 4), save(before, 'touched', 4), save(before, 'saved', 5), save(now, 'reused', 6)])
-    for (const sessions of [before, now]) t.strictSame(await visitsIn(sessions), { saved: 5, reused: 6 })
-  }
-)
+      await using store = await openStore({ data, ...patient })
+      const [before, now] = [new EarlierSessions({ store }), new SessionStore({ store })]
+      t.strictSame(await visitsIn(now), { new: 1, saved: 2, touched: 1, reused: 3 })
+      await Promise.all([before.destroy('new'), now.destroy('touched')])
+      await Promise.all([save(now, 'new', 4), save(before, 'touched', 4), save(before, 'saved', 5), save(now, 'reused', 6)])
+      for (const sessions of [before, now]) t.strictSame(await visitsIn(sessions), { saved: 5, reused: 6 })
+    }
+  )
 
 await t.test(
   'a full and an incremental backup of the last release → restored whole; both releases verify a new one',

@@ -1,6 +1,6 @@
-// test: seconds 400
+// test: gate, seconds 400
 import t from 'tap'
 import { lastRelease } from './earlier-build.ts'
 import { testUpgrade } from './rolling-upgrade.ts'
 
-await testUpgrade(t, { commit: lastRelease, wire: 21, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: lastRelease, wire: 22, token: 'the-token-of-the-release-before' })

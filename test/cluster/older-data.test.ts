@@ -9,6 +9,7 @@ for (const format of [
   { commit: '6355e64f', hasSummaries: true },
   { commit: '92f3f40d', hasSummaries: true },
   { commit: '06064cdf', hasSummaries: true, packs: true },
-  { commit: '5d7bdd92', hasSummaries: true, packs: true }
+  { commit: '5d7bdd92', hasSummaries: true, packs: true },
+  { commit: '4711f044', hasSummaries: true, packs: true }
 ])
   await testEarlierData(format)

@@ -1,4 +1,4 @@
-// test: soak, seconds 1550
+// test: soak, seconds 1750
 import t from 'tap'
 import { testUpgrade } from './rolling-upgrade.ts'
 
@@ -10,3 +10,4 @@ await testUpgrade(t, { commit: '6355e64f', wire: 16, token: 'the-token-of-the-re
 await testUpgrade(t, { commit: '92f3f40d', wire: 17, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '06064cdf', wire: 18, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '5d7bdd92', wire: 19, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: '4711f044', wire: 21, token: 'the-token-of-the-release-before' })

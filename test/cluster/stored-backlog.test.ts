@@ -86,6 +86,7 @@ for (const [commit, isKilled] of [
   [withStoredLists, true],
   [withGroupOwners, true],
   ['06064cdf', true],
+  ['4711f044', true],
   [lastRelease, true]
 ] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
