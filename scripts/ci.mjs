@@ -1,190 +1,119 @@
 // .ci/run: installs what its parts need, and runs them. A test or a fault that would be skipped fails here.
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './build.mjs'
-import { currentNatsServer } from './ci-nats-server.mjs'
-import { allPrograms, asRoot, fetchAptLists, installPrograms } from './ci-programs.mjs'
+import { partsNamed, runParts } from './ci-parts.mjs'
+import { asRoot, fetchAptLists, installPrograms } from './ci-programs.mjs'
 import { attempt } from './command.mjs'
 import { Phases } from './phases.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 import { setUp } from './setup.mjs'
+import { findFiles } from './test-files.mjs'
 
-const testFolders = readdirSync(join(root, 'test'), { withFileTypes: true }).flatMap(each =>
-  each.isDirectory() ? each.name : []
-)
-const firstSeed = randomInt(1_000, 1_000_000_000)
-const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
-/** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
-const forHosts = ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
-const forClusters = [...forHosts, 'go', 'nats.go']
-const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAptLists: true, natsServer: currentNatsServer }
-const testCommand = 'scripts/test.mjs --no-skips'
-/** Ends a command that hangs. Each test file has a shorter limit of its own. */
-const commandSecondsMax = 4_800
+/** A part that takes longer fails, and has to be split. Each test file has a shorter limit of its own. */
+const partSecondsMax = 3_600
+/** The exit status of `timeout` at its limit. */
+const timedOut = 124
 
-/** A part has `commands` for Node, or `folders` of tests. The folders of several parts share one run, so that no core idles. */
-const parts = {
-  lint: { about: 'types, linter, formatting and structure', commands: ['scripts/lint.mjs'] },
-  frameworks: { about: 'the package in the quick projects of test/frameworks', commands: ['scripts/frameworks.mjs --quick'] },
-  chaos: {
-    about: 'two short runs of real hosts under faults',
-    programs: forHosts,
-    needsRoot: true,
-    commands: [
-      'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
-      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
-    ]
-  },
-  units: {
-    about: 'the tests outside of the next two parts',
-    programs: allPrograms,
-    needsRoot: true,
-    folders: testFolders.filter(folder => !['cluster', 'simulation', 'frameworks'].includes(folder))
-  },
-  clusters: {
-    about: 'the tests with real hosts',
-    programs: forClusters,
-    needsRoot: true,
-    needsAptLists: true,
-    folders: ['cluster']
-  },
-  simulations: { about: 'the tests of whole clusters on virtual time', folders: ['simulation'] },
-  'current-nats': {
-    about: "the README's examples, the bus and a company's own NATS, on a current nats-server",
-    ...onCurrentNats,
-    commands: [`${testCommand} test/bus cluster/readme.test own-nats.test own-nats-tls`]
-  },
-  'nats-outages': {
-    about: "outages of a company's own NATS, on a current nats-server",
-    isScheduled: true,
-    ...onCurrentNats,
-    commands: [`${testCommand} own-nats-outages`]
-  },
-  soak: {
-    about: 'the long tests, or those that CARILLON_SOAK_FILES names',
-    isScheduled: true,
-    programs: forClusters,
-    commands: [`${testCommand} --soak-only ${process.env.CARILLON_SOAK_FILES ?? ''}`]
-  },
-  seeds: {
-    about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
-    isScheduled: true,
-    commands: [
-      '--minutes 0.25',
-      '--placement teams --hosts 6..9 --minutes 0.25',
-      '--slow-scans --hosts 3 --minutes 0.25 --pause 400',
-      '--consumers --placement teams',
-      '--jobs',
-      '--slow-hosts'
-    ].map(kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`)
-  },
-  dense: {
-    about: '3,000 fresh dense runs, and the old faults that they have to find again',
-    isScheduled: true,
-    commands: [`build/deploy/carillon.js simulate --dense --seed ${firstSeed} --runs 3000`, 'scripts/mutants.mjs']
-  },
-  'ring-changes': {
-    about: 'each fault at each step of each kind of ring change',
-    isScheduled: true,
-    commands: ['teams', 'spread'].map(name => `build/deploy/carillon.js simulate --ring-changes all --placement ${name}`)
-  },
-  'all-frameworks': {
-    about: 'the package in all projects of test/frameworks',
-    isScheduled: true,
-    commands: ['scripts/frameworks.mjs']
-  },
-  guest: {
-    about: "the package under systemd, and the image's last stage, in an emulated machine",
-    isScheduled: true,
-    programs: ['mmdebstrap', 'qemu-system-x86_64', 'mkfs.ext4'],
-    needsRoot: true,
-    needsAptLists: true,
-    commands: ['scripts/guest.mjs']
-  }
-}
+const rowsOf = group => partsNamed(group).map(({ name, about }) => `  ${name.padEnd(21)}${about}`)
+const usage = `.ci/run [--list] [gate | release | PART]…
 
-const usage = `.ci/run [parts]
-${Object.entries(parts)
-  .map(([name, { about, isScheduled }]) => `  ${name.padEnd(16)}${about}${isScheduled ? ' (only if named)' : ''}`)
-  .join('\n')}`
+gate, the default, stops at the first stage that fails:
+${rowsOf('gate').join('\n')}
+
+release runs all of these:
+${rowsOf('release').join('\n')}
+
+The first words of a name, such as seeds, pick all parts that begin with them. --list only prints the names, as JSON.
+CARILLON_CI_SEEDS=7..9 replaces the fresh seeds of seeds, and CARILLON_SOAK_FILES=capacity picks among the files of soak.`
 
 try {
-  const names = process.argv.slice(2)
-  if (names.includes('--help')) console.log(usage)
+  const words = process.argv.slice(2)
+  const names = words.filter(word => word !== '--list')
+  if (words.includes('--help')) console.log(usage)
+  else if (words.includes('--list')) console.log(JSON.stringify(choose(names).map(part => part.name)))
   else process.exitCode = await main(choose(names))
 } catch (error) {
   fail(error)
 }
 
-function choose(names) {
-  const unknown = names.find(name => !Object.hasOwn(parts, name))
+function choose(words) {
+  if (words.length === 0) return partsNamed('gate')
+  const unknown = words.find(word => partsNamed(word).length === 0)
   if (unknown !== undefined) throw new SetUpError(`There is no part ${unknown}.\n\n${usage}`)
-  const all = Object.entries(parts).map(([name, part]) => ({ name, ...part }))
-  return all.filter(({ name, isScheduled }) => (names.length > 0 ? names.includes(name) : !isScheduled))
+  const names = words.flatMap(partsNamed).map(part => part.name)
+  return ['gate', 'release'].flatMap(partsNamed).filter(part => names.includes(part.name))
 }
 
 /** @returns the exit status */
 async function main(chosen) {
   process.env.CI = 'true'
   const phases = new Phases()
-  await phases.run('programs', async () => {
-    await installPrograms([...new Set(chosen.flatMap(part => part.programs ?? []))])
-    if (chosen.some(part => part.needsAptLists)) await fetchAptLists()
-  })
   await phases.run('set-up', async () => {
+    // The other programs wait for their part, so that a lint error shows early.
+    if (chosen.some(part => part.programs?.includes('nats-server'))) await installPrograms(['nats-server'])
     await fetchHistory()
     await setUp()
   })
-  const failed = []
-  for (const part of withTestsJoined(chosen)) if (!(await phases.run(part.name, () => passes(part)))) failed.push(part.name)
-  console.log(`\n${phases}\n\n${failed.length === 0 ? 'All parts passed.' : `FAILED: ${failed.join('; ')}`}`)
+  const { failed, left } = await runParts(withFiles(chosen), part => phases.run(part.name, () => passes(part)))
+  console.log(`\n${phases}\n\n${failed.length === 0 ? 'All parts passed.' : `FAILED: ${failed.join(' ')}`}`)
+  if (left.length > 0) console.log(`Not run: ${left.join(' ')}`)
   return failed.length === 0 ? 0 : 1
 }
 
 /** The tests of earlier releases build them from the history, and fail without it. */
 async function fetchHistory() {
   const { output } = await attempt('git', ['rev-parse', '--is-shallow-repository'], { cwd: root })
-  if (output.trim() === 'true') await succeeds(['git', 'fetch', '--quiet', '--unshallow'])
+  if (output.trim() === 'true') await statusOf(['git', 'fetch', '--quiet', '--unshallow'])
 }
 
-function withTestsJoined(chosen) {
-  const tests = chosen.filter(part => part.folders !== undefined)
-  if (tests.length === 0) return chosen
-  const joined = {
-    name: tests.map(part => part.name).join(', '),
-    needsRoot: tests.some(part => part.needsRoot),
-    commands: [[testCommand, ...tests.flatMap(part => part.folders).map(folder => `test/${folder}`)].join(' ')]
-  }
-  return [...chosen.filter(part => !tests.includes(part)), joined]
+/** Gives each part of tests the names of its files, and drops those for which CARILLON_SOAK_FILES leaves none. */
+function withFiles(parts) {
+  const all = findFiles(join(root, 'build'))
+  const words = (process.env.CARILLON_SOAK_FILES ?? '').trim().split(/\s+/)
+  const picked = all.filter(file => words.some(word => file.name.includes(word)))
+  const filesOf = ({ name, tests }) => (name.startsWith('soak-') ? picked : all).filter(tests).map(file => file.name)
+  const kept = parts.map(part => ({ files: part.tests && filesOf(part), ...part })).filter(part => part.files?.length !== 0)
+  if (kept.length === 0)
+    throw new SetUpError(`CARILLON_SOAK_FILES is ${words.join(' ')}: no file of these parts has such a path.`)
+  return kept
 }
 
-/** Runs the commands of a part side by side. */
-async function passes({ name, commands, needsRoot, natsServer }) {
-  console.log(`\n== ${name}\n${commands.map(command => `node ${command}`).join('\n')}`)
+async function passes(part) {
+  const { name, about, programs = [], needsAptLists, needsRoot, natsServer } = part
+  console.log(`\n== ${name}: ${about}`)
   let variables = []
   try {
+    await installPrograms(programs)
+    if (needsAptLists) await fetchAptLists()
     if (natsServer !== undefined) variables = ['env', `CARILLON_NATS_SERVER=${await natsServer()}`]
   } catch (error) {
-    // The other parts still run.
     console.log(error.message)
     return false
   }
-  const limited = [...variables, 'timeout', '--foreground', '--kill-after=30', String(commandSecondsMax), process.execPath]
-  const calls = commands.map(command => [...limited, ...command.trim().split(/\s+/)])
-  const results = await Promise.all(calls.map(words => succeeds(needsRoot ? asRoot(words) : words)))
+  for (const command of part.commands ?? []) console.log(`node ${command}`)
+  const limited = [...variables, 'timeout', '--foreground', '--kill-after=30', String(partSecondsMax)]
+  const calls = callsOf(part).map(words => [...limited, ...words])
+  const statuses = await Promise.all(calls.map(words => statusOf(needsRoot ? asRoot(words) : words)))
+  if (statuses.includes(timedOut)) console.log(`${name} did not end within ${partSecondsMax} s: find what hangs, or split it.`)
   // Files that root has made in the checkout would stop the user's next build.
   if (needsRoot && process.getuid() !== 0)
-    await succeeds(asRoot(['chown', '-Rh', '--from=0', `${process.getuid()}:${process.getgid()}`, root]))
-  return results.every(Boolean)
+    await statusOf(asRoot(['chown', '-Rh', '--from=0', `${process.getuid()}:${process.getgid()}`, root]))
+  return statuses.every(status => status === 0)
 }
 
-async function succeeds([program, ...args]) {
+function callsOf({ name, group, files, commands }) {
+  if (files === undefined) return commands.map(command => [process.execPath, ...command.split(' ')])
+  // Without names, as the README has it.
+  const command = name === 'quick' ? ['npm', 'test', '--'] : [process.execPath, 'scripts/test.mjs', ...files]
+  return [[...command, '--no-skips', ...(group === 'gate' ? ['--bail'] : [])]]
+}
+
+async function statusOf([program, ...args]) {
   const [status] = await once(spawn(program, args, { cwd: root, stdio: 'inherit' }), 'exit').catch(error => {
     throw new SetUpError(`${program} cannot be started (${error.code}): install it`)
   })
-  return status === 0
+  return status
 }

@@ -12,7 +12,8 @@ import { mutants, mutated } from './mutant-list.mjs'
 
 const { values: flags, positionals: names } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '2000' },
+    // A search ends at its first failure. The rarest mutant fails in about one seed of 1,500, and must not be missed by chance.
+    seeds: { type: 'string', default: '10000' },
     from: { type: 'string', default: '1' },
     threads: { type: 'string', default: `${availableParallelism()}` }
   },

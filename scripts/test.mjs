@@ -1,15 +1,15 @@
 // npm test: sets up what is missing, then runs the files build/test/**/*.test.js.
 import './node-version.mjs'
-import { appendFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, posix, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { root } from './build.mjs'
 import { attempt } from './command.mjs'
-import { readIfThere } from './optional-file.mjs'
 import { Phases } from './phases.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 import { setUp } from './setup.mjs'
+import { findFiles } from './test-files.mjs'
 
 const usage = `npm test -- [words] [folders] [options]
   words         run the files whose path contains one of the words, slow ones too: npm test -- model bus
@@ -23,19 +23,6 @@ const usage = `npm test -- [words] [folders] [options]
   --jobs N      number of files to run at the same time (default 2); from 2 on, simulations run beside them
   --build DIR   run the tests of another build, without set-up`
 
-/** Marks of all files in a folder of test/. A file adds its own with `// test: MARK, MARK`. CONTRIBUTING.md explains them. */
-const folderMarks = {
-  actors: ['background'],
-  bench: ['slow'],
-  browser: ['own process'],
-  cluster: ['slow'],
-  console: ['background'],
-  fuzz: ['own process'],
-  model: ['background'],
-  simulation: ['slow', 'background']
-}
-const knownMark = /^(?:slow|quick|soak|alone|background|own process|seconds \d+)$/
-const fileSecondsDefault = 120
 const slowestShown = 10
 
 try {
@@ -139,39 +126,12 @@ function slowestText(results) {
   return slowest.map(result => `  ${result.name}  ${timeText(result)}`).join('\n')
 }
 
-/** @returns all test files with their marks, sorted by the name of their source, such as `test/model/ring.test.ts` */
-function findFiles(buildFolder) {
-  const folder = join(buildFolder, 'test')
-  const found = existsSync(folder) ? readdirSync(folder, { recursive: true }) : []
-  return found
-    .filter(compiled => compiled.endsWith('.test.js'))
-    .sort()
-    .map(compiled => {
-      const [name, path] = [`test/${compiled.replace(/\.js$/, '.ts')}`, join(folder, compiled)]
-      // Prefer the source, since the compiler may drop the first comment.
-      const lines = (readIfThere(join(root, name)) ?? readIfThere(path)).match(/(?<=^\/\/ test: ).*/gm) ?? []
-      const marks = [...(folderMarks[compiled.split('/')[0]] ?? []), ...lines.flatMap(line => line.split(', '))]
-      const unknown = marks.find(mark => !knownMark.test(mark))
-      if (unknown !== undefined) throw new SetUpError(`${name} has the unknown mark "${unknown}": use one from CONTRIBUTING.md`)
-      return {
-        name,
-        path,
-        slow: marks.includes('slow') && !marks.includes('quick'),
-        soak: marks.includes('soak'),
-        alone: marks.includes('alone'),
-        background: marks.includes('background') && !marks.includes('alone'),
-        ownProcess: marks.includes('own process'),
-        seconds: Number(marks.find(mark => mark.startsWith('seconds '))?.split(' ')[1] ?? fileSecondsDefault)
-      }
-    })
-}
-
 /** @returns the files to run, and how many more `--all` would run */
 function choose(files, { words, all, soak, 'soak-only': isSoakOnly }) {
-  const candidates = files.filter(file => file.soak || !isSoakOnly)
-  const suite = candidates.filter(file => soak || isSoakOnly || !file.soak)
+  const candidates = files.filter(file => file.tier === 'soak' || !isSoakOnly)
+  const suite = candidates.filter(file => soak || isSoakOnly || file.tier !== 'soak')
   if (words.length === 0) {
-    const chosen = suite.filter(file => all || soak || isSoakOnly || !file.slow)
+    const chosen = suite.filter(file => all || soak || isSoakOnly || file.tier === 'quick')
     return { chosen, slowLeft: suite.length - chosen.length }
   }
   const named = words.flatMap(word => {

@@ -13,12 +13,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  part:
-    name: ${{ matrix.part }}
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [lint, frameworks, chaos, units, clusters, simulations, current-nats]
+  gate:
     uses: ./.github/workflows/part.yml
     with:
-      part: ${{ matrix.part }}
+      part: gate

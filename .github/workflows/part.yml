@@ -35,7 +35,7 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - name: Install micromamba, which installs Kubernetes
-        if: inputs.part == 'units'
+        if: ${{ !contains(fromJSON('["current-nats", "nats-outages", "guest"]'), inputs.part) }}
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import t, { type Test } from 'tap'
 import type { Got, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { wireCodecs } from '../../actors/wire.ts'

@@ -1,4 +1,4 @@
-// test: slow, own process, seconds 1000
+// test: gate, own process, seconds 1000
 import { execFile, spawnSync } from 'node:child_process'
 import {
   cpSync,

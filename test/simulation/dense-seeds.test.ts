@@ -10,7 +10,7 @@ import { denseKinds, denseSeedsOf } from '../../simulation/dense/dense-scenario.
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 
 const sample = [...denseSeedsOf(denseKinds, 1, 80)]
-/** Only some seeds in a thousand reach these, so they are left to the search of each night. */
+/** Only some seeds in a thousand reach these, so they are left to the search before a release. */
 const rarest: readonly RareBranch[] = [
   'a floor refuses a part of a record',
   'a floor hides a value from a read',

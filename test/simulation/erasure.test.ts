@@ -52,7 +52,7 @@ function calm(t: Test, { crashes }: SimulatedCluster): void {
   )
 }
 
-t.test('erasure: 5 hosts, buckets of every kind → nothing of an expired key is left, and live keys stay', async t => {
+t.test('I32: 5 hosts, buckets of every kind → nothing of an expired key is left, and live keys stay', async t => {
   const { cluster, client } = servingCluster({ seed: 1, hosts: 5, ...quick })
   const buckets = {
     plain: [{}, 'x'],
@@ -167,7 +167,7 @@ t.test('erasure: a host is away while a value replaces another and expires → n
   calm(t, cluster)
 })
 
-t.test('erasure: clocks jump a day ahead, on one host and on all → live values stay', async t => {
+t.test('I32: clocks jump a day ahead, on one host and on all → live values stay', async t => {
   const { cluster, client } = servingCluster({ seed: 6, hosts: 3, ...quick })
   const keys = Array.from({ length: 16 }, (_, index) => keyOfText('b', `k${index}`))
   for (const key of keys) client.put('h1', key, 'x', undefined, all, { ttlSeconds: 120 })

@@ -1,4 +1,4 @@
-// test: slow, own process, seconds 400
+// test: gate, own process, seconds 400
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

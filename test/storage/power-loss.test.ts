@@ -1,4 +1,4 @@
-// test: slow, seconds 360
+// test: gate, seconds 360
 import { join } from 'node:path'
 import t from 'tap'
 import { cutPower } from '../../chaos/disk.ts'

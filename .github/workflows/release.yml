@@ -1,20 +1,30 @@
-name: nightly
+name: release
 
 on:
-  schedule:
-    - cron: '17 2 * * *'
   workflow_dispatch:
 
 permissions:
   contents: read
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "parts=$(.ci/run --list release)" >> "$GITHUB_OUTPUT"
+
   part:
+    needs: list
     name: ${{ matrix.part }}
     strategy:
       fail-fast: false
       matrix:
-        part: [soak, seeds, dense, ring-changes, all-frameworks, nats-outages, guest]
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
     uses: ./.github/workflows/part.yml
     with:
       part: ${{ matrix.part }}

@@ -1,0 +1,126 @@
+// The parts of .ci/run. A part runs the test files that its function `tests` picks, or its `commands` for Node side by side.
+import { randomInt } from 'node:crypto'
+import { currentNatsServer } from './ci-nats-server.mjs'
+import { allPrograms } from './ci-programs.mjs'
+
+const firstSeed = randomInt(1_000, 1_000_000_000)
+const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
+const simulate = 'build/deploy/carillon.js simulate'
+
+/** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
+const forHosts = { programs: ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4'], needsRoot: true }
+const forTests = { programs: allPrograms, needsRoot: true, needsAptLists: true }
+const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAptLists: true, natsServer: currentNatsServer }
+
+const isIn = ({ name }, folder) => name.startsWith(`test/${folder}/`)
+const isSoak = ({ tier }) => tier === 'soak'
+const isUpgrade = ({ name }) => /^test\/cluster\/(?:mixed|older)-/.test(name)
+
+/** What each change has to pass, in the order in which it runs. */
+const gate = {
+  lint: { about: 'linter, formatting and structure; the set-up has checked the types', commands: ['scripts/lint.mjs'] },
+  quick: { about: "the README's npm test", ...forTests, tests: file => file.tier === 'quick' },
+  'bare-machine': {
+    about: "npm start and some quick tests with a container's rights, few programs and an odd path",
+    ...forHosts,
+    commands: ['scripts/bare-machine.mjs']
+  },
+  promises: {
+    about: 'the tests marked gate: simulations, kills, the last release, the package, a few clusters',
+    ...forTests,
+    tests: file => file.tier === 'gate'
+  },
+  chaos: {
+    about: 'short runs of real hosts under faults',
+    ...forHosts,
+    commands: [
+      'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
+      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
+    ]
+  }
+}
+
+/** What a release has to pass besides. */
+const release = {
+  units: {
+    about: 'the slow tests outside of the next two parts',
+    ...forTests,
+    tests: file => file.tier === 'slow' && !isIn(file, 'cluster') && !isIn(file, 'simulation')
+  },
+  clusters: {
+    about: 'the slow tests with real hosts',
+    ...forTests,
+    tests: file => file.tier === 'slow' && isIn(file, 'cluster')
+  },
+  simulations: { about: 'the slow tests on virtual time', tests: file => file.tier === 'slow' && isIn(file, 'simulation') },
+  'soak-upgrades': { about: 'the long tests of older releases', ...forTests, tests: file => isSoak(file) && isUpgrade(file) },
+  'soak-clusters': {
+    about: 'the other long tests with real hosts',
+    ...forTests,
+    tests: file => isSoak(file) && isIn(file, 'cluster') && !isUpgrade(file)
+  },
+  'soak-units': { about: 'the remaining long tests', ...forTests, tests: file => isSoak(file) && !isIn(file, 'cluster') },
+  'current-nats': {
+    about: "the README's examples, the bus and a company's own NATS again, on a current nats-server",
+    ...onCurrentNats,
+    tests: file => isIn(file, 'bus') || /^test\/cluster\/(?:readme|own-nats|own-nats-tls)\.test/.test(file.name)
+  },
+  'nats-outages': {
+    about: "outages of a company's own NATS again, on a current nats-server",
+    ...onCurrentNats,
+    tests: file => file.name === 'test/cluster/own-nats-outages.test.ts'
+  },
+  'seeds-faults': freshSeeds('--minutes 0.25'),
+  'seeds-teams': freshSeeds('--placement teams --hosts 6..9 --minutes 0.25'),
+  'seeds-scans': freshSeeds('--slow-scans --hosts 3 --minutes 0.25 --pause 400'),
+  'seeds-consumers': freshSeeds('--consumers --placement teams'),
+  'seeds-jobs': freshSeeds('--jobs'),
+  'seeds-slow-hosts': freshSeeds('--slow-hosts'),
+  dense: { about: '3,000 fresh dense runs', commands: [`${simulate} --dense --seed ${firstSeed} --runs 3000`] },
+  mutants: { about: 'the old faults that the dense runs have to find again', commands: ['scripts/mutants.mjs'] },
+  'ring-changes-teams': ringChanges('teams'),
+  'ring-changes-spread': ringChanges('spread'),
+  'bare-root': { about: 'like bare-machine, with all of npm test', ...forHosts, commands: ['scripts/bare-machine.mjs --all'] },
+  'bare-user': { about: 'the same as a user without root', ...forHosts, commands: ['scripts/bare-machine.mjs --all --user'] },
+  frameworks: { about: 'the package in all projects of test/frameworks', commands: ['scripts/frameworks.mjs'] },
+  guest: {
+    about: "the package under systemd, and the image's last stage, in an emulated machine",
+    programs: ['mmdebstrap', 'qemu-system-x86_64', 'mkfs.ext4'],
+    needsRoot: true,
+    needsAptLists: true,
+    commands: ['scripts/guest.mjs']
+  }
+}
+
+function freshSeeds(kind) {
+  return { about: `200 fresh seeds of simulate ${kind}`, commands: [`${simulate} ${kind} --data-threads 1..8 --seeds ${seeds}`] }
+}
+
+function ringChanges(placement) {
+  return {
+    about: `each fault at each step of each ring change, with the placement ${placement}`,
+    commands: [`${simulate} --ring-changes all --placement ${placement}`]
+  }
+}
+
+/** @param word `gate`, `release`, a part's name, or the first words of several, such as `seeds` */
+export function partsNamed(word) {
+  const wanted = word === 'all-frameworks' ? 'frameworks' : word
+  return Object.entries({ gate, release })
+    .flatMap(([group, parts]) => Object.entries(parts).map(([name, part]) => ({ name, group, ...part })))
+    .filter(({ name, group }) => group === wanted || `${name}-`.startsWith(`${wanted}-`))
+}
+
+/**
+ * Runs each part once. A failure in the gate ends the run. The parts of a release take hours, so they all get their turn.
+ * @returns the names of those that failed, and of those that did not run
+ */
+export async function runParts(parts, passes) {
+  const [failed, left] = [[], [...parts]]
+  for (let part = left.shift(); part !== undefined; part = left.shift()) {
+    if (await passes(part)) continue
+    failed.push(part.name)
+    if (part.group === 'gate') break
+  }
+  return { failed, left: left.map(part => part.name) }
+}
