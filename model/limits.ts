@@ -244,6 +244,11 @@ export const limits = Object.freeze({
   slowStartMs: 30_000,
   /** When a client may retry a request that was refused for overload. */
   overloadRetryMs: 100,
+  /**
+   * How long after its deadline an attempt may still begin, since a host does not count the shortest time in transit. Higher: what
+   * waits for a doubtful attempt takes longer. Lower: on a distant link, that wait may end too early.
+   */
+  lateMarginMs: 250,
   /** Highest rate limit that a bucket or a client can be given, in requests a second. */
   requestsPerSecondMax: 10_000_000,
   /** The same for bytes per second, requests in flight, and open feeds. */

@@ -24,8 +24,9 @@ export interface WireRange {
  * 20: the steps of a floor name what they apply to, and a consistent read says whether its value had expired. Hosts of an earlier
  * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
  * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
+ * 23: no write begins after its timeout.
  */
-export const wireRange: WireRange = Object.freeze({ least: 3, most: 22 })
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 23 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4
@@ -127,6 +128,9 @@ export const wireOfCheckedChanges = 21
 
 /** First version in which a compaction can divide the table. */
 export const wireOfParts = 21
+
+/** First version in which no write begins after its timeout. */
+export const wireOfDeadlines = 23
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
