@@ -5,6 +5,7 @@ import { testStore } from '../../deploy/testing/test-store.ts'
 import { shownContext, shownDigest, shownRecord } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits, rejectsWith } from '../patterns.ts'
@@ -120,6 +121,39 @@ t.test('lock: the caller gives up, and the reply to its take is lost → its own
     if (holder === 'me') fits(t, answer(written(2)), { kind: 'delete', ifMatch: etagAt(1) })
     t.same(events, ['unavailable at 0', 'over'])
   }
+})
+
+t.test('lock: a take is given up early, and arrives after the delete → the release outlasts it, and deletes again', async t => {
+  const { answer, events, claim, clock } = scripted()
+  answer(fault('unavailable', 'its host is gone', { outcome: 'indeterminate' }), 300)
+  answer(written(1))
+  claim.end()
+  fits(t, answer(written(2)), { kind: 'delete', ifMatch: etagAt(1) })
+  t.ok(clock.now() < 400, 'neither the grant nor the delete waits')
+  t.notOk(events.includes('over'))
+  fits(t, answer(lost), { kind: 'get' })
+  t.equal(clock.now(), 300 + 2_000 + limits.lateMarginMs)
+  answer(got('me', 3))
+  fits(t, answer(written(4)), { kind: 'delete', ifMatch: etagAt(3) })
+  t.equal(events.at(-1), 'over')
+})
+
+t.test('lock: a take was lost long ago, and a renewal just now → the release is one delete', async t => {
+  const { answer, events, claim } = scripted()
+  answer(lost)
+  answer(written(1))
+  answer(lost)
+  claim.end()
+  fits(t, answer(written(2)), { kind: 'delete' })
+  t.equal(events.at(-1), 'over')
+})
+
+t.test('lock: a take was sent twice, and meets its own value → it is held, without waiting', async t => {
+  const { answer, events } = scripted()
+  answer({ ...taken('key_exists'), outcome: 'indeterminate' })
+  fits(t, answer(got('me', 1)), { kind: 'get' })
+  answer(written(2))
+  t.same(events, ['held'])
 })
 
 t.test('store.lock: held for many times its ttl → renewed; released → its signal aborts, and a waiter gets it', async t => {

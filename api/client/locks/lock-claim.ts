@@ -8,6 +8,7 @@ import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/sibling
 import type { Cancellable } from '../../../runtime/time/clock.ts'
 import { type LeaseClock, LeaseTerm } from '../../../runtime/time/lease-term.ts'
 import type { DeleteRequest, GetRequest, Got, PutRequest, Written } from '../../../actors/coordinator/coordinator-protocol.ts'
+import { lateUntilMs } from '../calls/late-attempts.ts'
 
 type Unsent<R> = R extends unknown ? Omit<R, 'options' | 'hops' | 'replyTo'> : never
 export type ClaimRequest = Unsent<GetRequest | PutRequest | DeleteRequest>
@@ -67,6 +68,11 @@ export class LockClaim {
   #fence: number | undefined
   /** Whether any write of this claim may have been stored. */
   #mayOwn = false
+  /**
+   * Until when an unanswered take may still be carried out; undefined if the release need not wait for one. A late renewal or
+   * delete is harmless, since it names an ETag.
+   */
+  #lateUntilMs: number | undefined
   #isAsking = false
   /** Whether the lock was released while a request was in flight. */
   #isWoken = false
@@ -115,12 +121,24 @@ export class LockClaim {
     this.#isWoken = false
     const { key, holder: value, ttlSeconds } = this.#terms
     const ifMatch = this.#etag
+    if (this.#lateUntilMs !== undefined && this.#ports.clock.now() >= this.#lateUntilMs) this.#lateUntilMs = undefined
     if (this.#state !== 'releasing') {
       const mode = ifMatch === '' ? 'create' : 'put'
       this.#ask({ kind: 'put', key, value, contentType: holderType(this.#fence), context: undefined, mode, ifMatch, ttlSeconds })
     } else if (ifMatch !== '') this.#ask({ kind: 'delete', key, context: undefined, ifMatch })
+    else if (this.#lateUntilMs !== undefined) this.#outlast(this.#lateUntilMs)
     else if (this.#mayOwn) this.#ask({ kind: 'get', key })
     else this.#finish()
+  }
+
+  /** Waits until no take can arrive any more, and then looks whether one has. Other claims can get the lock meanwhile. */
+  #outlast(untilMs: number): void {
+    const { clock } = this.#ports
+    this.#lateUntilMs = undefined
+    this.#pause = clock.after(Math.max(0, untilMs - clock.now()), () => {
+      this.#untilMs = clock.now() + this.#terms.timeoutMs
+      this.#next()
+    })
   }
 
   /** @param leftMs for a read after a refusal: how long the lock that refused the write still lasts */
@@ -128,13 +146,14 @@ export class LockClaim {
     const { ttlSeconds, timeoutMs } = this.#terms
     const term = new LeaseTerm(this.#ports.clock, ttlSeconds * 1000)
     const renewalMs = Math.min(timeoutMs, Math.max(requestMsMin, Math.ceil(ttlSeconds * 1000 * requestShare)))
+    const begunMs = this.#ports.clock.now()
     this.#isAsking = true
     this.#ports.ask(request, this.#state === 'held' ? renewalMs : timeoutMs, reply => {
       this.check()
       this.#isAsking = false
-      if ('code' in reply) this.#refused(request, reply)
+      if ('code' in reply) this.#refused(request, reply, begunMs)
       else if (reply.kind === 'got') this.#read(reply, leftMs)
-      else if (request.kind === 'delete') this.#finish()
+      else if (request.kind === 'delete') this.#released()
       else this.#written(reply, term)
     })
   }
@@ -166,24 +185,32 @@ export class LockClaim {
     this.#next()
   }
 
-  #refused(request: ClaimRequest, why: Fault): void {
+  #refused(request: ClaimRequest, why: Fault, begunMs: number): void {
     const { code, outcome, etag, retryAfterMs = 0 } = why
     if (code === 'key_exists' || code === 'precondition_failed') {
       this.#failures = 0
+      // The client has sent it twice, so it may have met its own value.
+      if (outcome === 'indeterminate') this.#doubt(request, why, begunMs)
       if (etag !== undefined && this.#mayOwn) return this.#ask({ kind: 'get', key: request.key }, retryAfterMs)
       return this.#notOwned(retryAfterMs)
     }
     if (isFinal(code)) return this.#state === 'releasing' ? this.#finish() : this.end(why)
-    if (request.kind === 'put' && outcome !== 'refused') this.#mayOwn = true
+    if (outcome !== 'refused') this.#doubt(request, why, begunMs)
     const renewalMs = this.#state === 'held' ? (this.#terms.ttlSeconds * 1000 * requestShare) / 2 : pauseMsMax
     const pauseMs = backoffMs(this.#failures++, pauseMsFirst, Math.min(renewalMs, pauseMsMax), this.#ports.random()) / 2
     this.#retry(Math.max(retryAfterMs, pauseMs), why)
   }
 
+  #doubt(request: ClaimRequest, why: Fault, begunMs: number): void {
+    if (request.kind !== 'put') return
+    this.#mayOwn = true
+    if (request.mode === 'create') this.#lateUntilMs = lateUntilMs(why, begunMs, this.#terms.timeoutMs, this.#ports.clock.now())
+  }
+
   /** @param leftMs time until the lock expires, unless its holder renews it */
   #notOwned(leftMs: number): void {
     this.#etag = ''
-    if (this.#state === 'releasing') return this.#finish()
+    if (this.#state === 'releasing') return this.#released()
     if (this.#state === 'held') return this.end(this.#fault('precondition_failed', 'was deleted: stop the work that it guards'))
     const { waitMs } = this.#terms
     const why = { ...this.#fault('timeout', `is still held after ${waitMs} ms: try again, or raise waitMs`), limit: waitMs }
@@ -199,6 +226,13 @@ export class LockClaim {
     if (leftMs <= 0) return this.#state === 'releasing' ? this.#finish() : this.end(why)
     if (pauseMs === 0) this.#next()
     else this.#pause = clock.after(Math.min(pauseMs, leftMs), () => this.#next())
+  }
+
+  /** The lock does not have this claim's value now. */
+  #released(): void {
+    this.#etag = ''
+    if (this.#lateUntilMs === undefined) this.#finish()
+    else this.#outlast(this.#lateUntilMs)
   }
 
   #finish(): void {
