@@ -2,6 +2,7 @@ import type { Got, Refused, StoreRequest, Written } from '../../../actors/coordi
 import type { RingView } from '../../../actors/ring/ring-view.ts'
 import type { Peeked, PeekedList } from '../../../actors/vnode/peek-protocol.ts'
 import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import { stampsId } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { bucketOf } from '../../../model/key.ts'
@@ -244,7 +245,7 @@ export class Attempts {
     for (const request of affected) {
       if (request.directRead !== undefined) this.#askCoordinator(request, nowMs)
       // A write that left in another batch may have arrived.
-      else if (request.isWrite && request.flush !== flush) this.#enter(request, request.state, nowMs + goneMs)
+      else if (request.isWrite && request.flush !== flush) this.#wait(request, nowMs + goneMs)
       else {
         request.isResent = request.isWrite
         this.#retry(request, hostFailed, why, nowMs)
@@ -305,11 +306,7 @@ export class Attempts {
       if (request.extensions++ >= extensionsMax) continue
       const awaitsDeadline = request.dueMs >= request.deadlineMs
       request.deadlineMs = Math.min(request.deadlineMs + lateMs, this.resumedMs + request.timeoutMs)
-      this.#enter(
-        request,
-        request.state,
-        awaitsDeadline ? request.deadlineMs : Math.max(request.dueMs, this.resumedMs + blockedMsMin)
-      )
+      this.#wait(request, awaitsDeadline ? request.deadlineMs : Math.max(request.dueMs, this.resumedMs + blockedMsMin))
     }
   }
 
@@ -324,6 +321,7 @@ export class Attempts {
       this.figures.timeouts += 1
       return this.#fail(request, unanswered(request, 'timeout', `no answer within ${request.timeoutMs} ms${whereOf(request)}`))
     }
+    assert(request.state !== 'new', 'a request has begun before its time is up')
     switch (request.state) {
       case 'peeking':
       case 'peeking-more':
@@ -411,6 +409,7 @@ export class Attempts {
 
   /** @param failed a coordinator that is asked only if there is no other */
   #askCoordinator(request: Request, nowMs: number, failed?: CoordinatorHandle): void {
+    assert(!request.isWrite || request.coordinator === undefined, 'a write is sent again only after an attempt without effect')
     this.#stopPeeking(request)
     const isForFirst = request.isInSeries || isConditional(request.message as StoreRequest) || this.#isVoted(request)
     const coordinator = this.routes?.pick(request.position, nowMs, isForFirst, failed, this.#flush)
@@ -566,7 +565,11 @@ export class Attempts {
 
   /** @param dueMs when the state's time is up, unless the deadline comes first */
   #enter(request: Request, state: Request['state'], dueMs: number): void {
-    request.state = state
+    request.enter(state)
+    this.#wait(request, dueMs)
+  }
+
+  #wait(request: Request, dueMs: number): void {
     this.#wheel.remove(request)
     this.#wheel.add(request, Math.min(dueMs, request.deadlineMs))
   }
@@ -594,7 +597,7 @@ export class Attempts {
   }
 
   #end(request: Request): void {
-    request.state = 'ended'
+    request.enter('ended')
     request.directRead = undefined
     this.inFlight.delete(request.correlation)
     this.#wheel.remove(request)

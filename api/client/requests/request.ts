@@ -1,6 +1,7 @@
 import type { PutRequest, StoreReply, StoreRequest } from '../../../actors/coordinator/coordinator-protocol.ts'
 import { requestIdOf } from '../../../actors/coordinator/tracing/request-id.ts'
 import type { Message, Ref } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import { fault, type Fault, isTrouble } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { DirectRead } from './direct-read.ts'
@@ -14,6 +15,8 @@ export type Answer = StoreReply | Message
 
 /** What a request waits for. `Attempts` makes every transition; the deadline ends a request in any state. */
 export type RequestState =
+  /** For nothing yet. */
+  | 'new'
   /** For a place in its window. */
   | 'queued'
   /** For the end of its pause after a refusal for overload. It keeps its place meanwhile, which slows the program down. */
@@ -32,6 +35,23 @@ export type RequestState =
   | 'overdue'
   | 'ended'
 
+/** Where an attempt leads: it is sent, or the bus has no connection or no room. */
+const attempted = ['sent', 'paused', 'backing-off'] as const
+
+/** The states that may follow each one, besides `ended`. An attempt that has failed may lead to the next in the same step. */
+const nextStates: Record<RequestState, readonly RequestState[]> = {
+  new: [...attempted, 'peeking', 'queued'],
+  queued: [...attempted, 'peeking'],
+  'backing-off': [...attempted, 'queued'],
+  paused: attempted,
+  peeking: [...attempted, 'peeking-more'],
+  'peeking-more': [...attempted, 'peeking-more'],
+  sent: [...attempted, 'checked'],
+  checked: [...attempted, 'overdue'],
+  overdue: [...attempted, 'overdue'],
+  ended: []
+}
+
 type Resolve = (answer: Answer) => void
 type Reject = (error: Error) => void
 
@@ -46,7 +66,7 @@ function take(resolve: Resolve, reject: Reject): void {
 
 /** One request in flight. It waits in the wheel until its state's time is up. */
 export class Request extends Waiting {
-  state: RequestState = 'paused'
+  #state: RequestState = 'new'
   /** Correlation of the current attempt. */
   correlation: number
   message: Message
@@ -104,6 +124,21 @@ export class Request extends Waiting {
     this.reject = takenReject
   }
 
+  get state(): RequestState {
+    return this.#state
+  }
+
+  enter(next: RequestState): void {
+    assert(this.#state !== 'ended', 'a request ends once, and takes no step afterwards')
+    assert(next === 'ended' || nextStates[this.#state].includes(next), 'a request takes only the steps of its table')
+    if (next === 'checked' || next === 'overdue')
+      assert(this.isWrite && this.coordinator !== undefined, 'only a write waits for a slow coordinator')
+    if (next === 'peeking' || next === 'peeking-more') assert(!this.isWrite, 'a write always goes to a coordinator')
+    if (next === 'queued' || next === 'backing-off') assert(this.window !== undefined, "only a program's calls wait for room")
+    this.#state = next
+    assert(!this.isUnsent || this.coordinator === undefined, 'no coordinator has a request that is between attempts')
+  }
+
   /**
    * Gives the next attempt a new number. A coordinator would treat a write with a known number as a duplicate. For a get, late
    * answers from owners to the old number are ignored.
@@ -121,7 +156,8 @@ export class Request extends Waiting {
 
   /** Whether it is before an attempt or between two. */
   get isUnsent(): boolean {
-    return this.state === 'queued' || this.state === 'backing-off' || this.state === 'paused'
+    const state = this.#state
+    return state === 'new' || state === 'queued' || state === 'backing-off' || state === 'paused'
   }
 
   get isWrite(): boolean {
