@@ -45,6 +45,13 @@ export interface Envelope {
   /** W3C trace context, if the request is traced. */
   readonly traceparent: string | undefined
   readonly message: Message
+  /**
+   * How much of the budget has passed on the way, at most. The receiving bus sets it for a message that `Codec.isPerishable` names,
+   * unless a release before 0.9.0 has sent it.
+   */
+  readonly ageMs?: number | undefined
+  /** When `budgetMs` or `ageMs` was worked out, on this thread's monotonic clock; default: now. The thread may have frozen since. */
+  readonly atMs?: number | undefined
 }
 
 export type UndeliveredReason = 'no-such-actor' | 'stale-incarnation' | 'overloaded' | 'expired'

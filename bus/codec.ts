@@ -1,4 +1,4 @@
-import type { Message } from './bus.ts'
+import type { Envelope, Message } from './bus.ts'
 import { readPlain, writePlain } from './encoding/plain-value.ts'
 import { MalformedFrame, type Reader } from './encoding/reader.ts'
 import type { Writer } from './encoding/writer.ts'
@@ -14,6 +14,8 @@ export interface MessageCodec<M extends Message = Message> {
   /** 1 to 254, and never changed. 0 is for kinds without a codec. */
   readonly tag: number
   readonly kind: M['kind']
+  /** Whether the message does harm after its deadline. Its time in transit then counts: see `Envelope.ageMs`. */
+  readonly isPerishable?: true
   /** Whether the message has a member that this format lacks. It is then sent as msgpack. */
   lacks?(message: M): boolean
   write(message: M, writer: Writer): void
@@ -27,6 +29,12 @@ export interface Codec {
   write(message: Message, writer: Writer): void
   /** @throws {MalformedFrame} if the tag is unknown or the payload malformed */
   read(reader: Reader): Message
+  isPerishable?(message: Message): boolean
+}
+
+/** Whether the receiver has to know the age of this message. */
+export function needsAge({ budgetMs, message }: Envelope, codec: Codec): boolean {
+  return budgetMs > 0 && codec.isPerishable?.(message) === true
 }
 
 /**
@@ -47,7 +55,9 @@ export function codecRegistry(list: readonly MessageCodec[] = [], { plain = true
     byTag[codec.tag] = codec
     byKind.set(codec.kind, codec)
   }
+  const perishable = list.filter(codec => codec.isPerishable).map(codec => codec.kind)
   return {
+    isPerishable: ({ kind }) => perishable.includes(kind),
     write(message, writer) {
       const codec = byKind.get(message.kind)
       if (codec !== undefined && codec.lacks?.(message) !== true) {

@@ -21,3 +21,11 @@ export function realWallMs(): number {
 }
 
 export const queueMicrotask = runInThisContext('queueMicrotask') as typeof globalThis.queueMicrotask
+
+const { hrtime } = process
+
+/** Monotonic milliseconds that all processes of the machine share. */
+export function machineMs(): number {
+  const [seconds, nanoseconds] = hrtime()
+  return seconds * 1000 + nanoseconds / 1e6
+}

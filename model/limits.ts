@@ -100,6 +100,9 @@ export const limits = Object.freeze({
   /** Interval at which a waiting thread asks for credit, and how many requests may go unanswered before its queue is refused. */
   creditAskMs: 50,
   creditAsksMax: 5,
+  /** Writes that wait at a thread for the clocks of their senders, and the bytes of their frames. Further ones are refused. */
+  undatedMessagesMax: 16_384,
+  undatedBytesMax: 32 * 1024 * 1024,
   /** Bytes queued for a nats-server that does not read. Above it, sends are refused. */
   busPendingBytesMax: 64 * 1024 * 1024,
   /** Size of the hot-value cache of one data thread. */

@@ -294,12 +294,17 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
         return
       }
     }
-    const deadlineMs = envelope.budgetMs > 0 ? this.recently() + envelope.budgetMs : Number.POSITIVE_INFINITY
+    const deadlineMs = this.#deadlineOf(envelope)
     const refused =
       cell === undefined
         ? 'no-such-actor'
         : cell.accept(undefined, to.incarnation, message, lane, to.correlation, deadlineMs, envelope.traceparent)
     if (refused !== undefined) this.refuse(to.address, message, refused)
+  }
+
+  #deadlineOf({ budgetMs, ageMs, atMs }: Envelope): number {
+    if (ageMs !== undefined) return (atMs ?? this.recently()) + (budgetMs - ageMs)
+    return budgetMs > 0 ? this.recently() + budgetMs : Number.POSITIVE_INFINITY
   }
 
   delivered(): void {
@@ -336,7 +341,8 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       return
     }
     if (!to.address.startsWith(this.#ownPrefix)) {
-      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.refuse(to.address, message, 'overloaded')
+      const atMs = budgetMs > 0 ? this.recently() : undefined
+      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message, atMs })) this.refuse(to.address, message, 'overloaded')
     } else if (to.address === this.#asks.address) this.#asks.receive(to, message)
     else this.refuse(to.address, message, 'no-such-actor')
   }

@@ -106,6 +106,8 @@ export interface Behaviour<S, M extends Message, A = undefined, R = unknown> {
   readonly kind: string
   start(args: A, context: Context<M, R>): S | Promise<S>
   receive(state: S, message: M, context: Context<M, R>): unknown
+  /** Whether `receive` gets this message although its deadline has passed, in order to refuse it. Default: it is dropped. */
+  takesExpired?(message: M): boolean
   /** A message with this actor as `replyTo` was not handled. `context.correlation` identifies it. */
   undelivered?(state: S, reason: UndeliveredReason, context: Context<M, R>): unknown
   /** A hint from the bus: nothing listens at that thread. */

@@ -34,6 +34,7 @@ import type { RecentWrites } from './writes/recent-writes.ts'
 import { slotsMax } from './replica-slots.ts'
 import type { PeerThreads } from './peer-threads.ts'
 import type { ReplyTimes } from './reply-times.ts'
+import type { LateWrites } from './admission/late-writes.ts'
 import type { RequestAdmission } from './admission/request-admission.ts'
 import type { SilentThreads } from './silent-threads.ts'
 import type { SlowRequests } from './tracing/slow-requests.ts'
@@ -68,6 +69,7 @@ export interface CoordinatorState {
   /** Size of the values in all operations, in bytes. */
   bytes: number
   readonly admission: RequestAdmission
+  readonly lateWrites: LateWrites
   readonly limits: BucketLimits
   nextOperation: number
   /** Operations with lower numbers started under the previous ring, and some are still in flight; undefined if none are. */
@@ -212,6 +214,11 @@ export function end(operation: RequestInFlight, state: CoordinatorState): void {
 /** Time left for messages of this operation, at least 1 ms: 0 would mean no deadline. */
 export function budgetOf(operation: Pick<RequestInFlight, 'deadlineMs'>, context: CoordinatorContext): number {
   return Math.max(1, operation.deadlineMs - context.recently())
+}
+
+/** Time left to mint a version. Unlike copies, it gets no new millisecond once its time is up. */
+export function mintBudgetOf({ deadlineMs }: Pick<RequestInFlight, 'deadlineMs'>, context: CoordinatorContext): number {
+  return Math.max(Number.MIN_VALUE, deadlineMs - context.recently())
 }
 
 /** Sends a client the answer to its request. */

@@ -15,6 +15,7 @@ import { dataThreadOf, hostNamed, type HostView, isReachable, type RingView } fr
 import type { CoordinatorResources } from '../vnode/shared/store-resources.ts'
 import { BucketLimits } from './admission/bucket-limits.ts'
 import { FullHosts } from './admission/full-hosts.ts'
+import { LateWrites } from './admission/late-writes.ts'
 import { RequestAdmission } from './admission/request-admission.ts'
 import { takeRoomNews, tellOfFullDisk } from './admission/room-check.ts'
 import type { CoordinatorMessage } from './coordinator-protocol.ts'
@@ -76,6 +77,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       unanswered: 0,
       bytes: 0,
       admission: new RequestAdmission(),
+      lateWrites: new LateWrites(metrics),
       limits: new BucketLimits(context.resources.shared.use, context),
       nextOperation: 1,
       settling: undefined,
@@ -123,6 +125,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
     subscribe(state, context)
     return state
   },
+
+  takesExpired: ({ kind }) => kind === 'put' || kind === 'delete',
 
   receive(state, message, context) {
     switch (message.kind) {

@@ -211,8 +211,11 @@ function passOn(
     const detail = 'hosts disagree on the owners of the key because the ring is changing: try again'
     return fault('unavailable', detail, { outcome: 'refused' })
   }
+  const nowMs = context.now()
+  const late = request.kind === 'get' ? undefined : state.lateWrites.refusal(deadlineMs, nowMs, context)
+  if (late !== undefined) return late
   state.figures.forwarded.add()
-  const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, deadlineMs - context.now())
+  const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(Number.MIN_VALUE, deadlineMs - nowMs)
   // The next host applies the bucket's `writes` by itself.
   const asked = request.kind === 'put' && request.isSetImplied ? { ...request, mode: 'put' as const } : request
   // The next owner may not have this host's mark yet, and must not send a vote back.

@@ -23,7 +23,8 @@ const noParts: RoutedRequest['parts'] = Object.freeze([])
 export function serve(state: CoordinatorState, request: StoreRequest, context: CoordinatorContext): void {
   // Remember every write, even if it is refused: the reply must stay true if the same message arrives again.
   if (request.kind !== 'get' && !state.recent.begin(request.replyTo, request.hops)) return
-  const why = state.admission.late(context) ?? start(state, request, context)
+  const late = request.kind === 'get' ? undefined : state.lateWrites.refusal(context.deadlineMs, context.recently(), context)
+  const why = late ?? state.admission.late(context) ?? start(state, request, context)
   if (why === undefined) return
   // Shedding load has to be cheap, so it is only counted.
   if (why.code === 'overloaded' || why.code === 'rate_limited') refuse(request.replyTo, why, state, context)

@@ -38,11 +38,6 @@ const lockPrefix = `${lockBucket}\0`
 
 export interface StoreCoreOptions extends AttemptsOptions {
   readonly view?: RingView | undefined
-  /**
-   * Set for a program's store: its calls on keys wait for room, except those on locks and the bookkeeping of jobs. Default false,
-   * since a door has to pass overload on to its clients.
-   */
-  readonly waitsForRoom?: boolean | undefined
   /** Most requests that are in flight or wait for room. Default: `limits.clientRequestsMax`. */
   readonly requestsMax?: number | undefined
   /** Begins the client's own span for each request. */

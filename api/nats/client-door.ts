@@ -119,7 +119,7 @@ export class ClientDoor implements Receiver {
   // ---- from clients: a receiver
 
   deliver(envelope: Envelope): void {
-    const { message, to, budgetMs, traceparent } = envelope
+    const { message, to, budgetMs, traceparent, atMs, ageMs } = envelope
     const { replyTo } = message
     if (message.kind === 'pull-changes') return this.#pull(envelope)
     // No reply is sent, since the reply address itself is invalid.
@@ -150,7 +150,9 @@ export class ClientDoor implements Receiver {
       lane: 'data',
       budgetMs: budgetMs > 0 ? Math.min(budgetMs, limits.requestTimeoutMsMax) : limits.requestTimeoutMsDefault,
       traceparent: traceparent === undefined || parseTraceparent(traceparent) === undefined ? undefined : traceparent,
-      message: request
+      message: request,
+      atMs,
+      ageMs
     })
   }
 

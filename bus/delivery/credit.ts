@@ -2,26 +2,27 @@ import { assert } from '../../model/assertion.ts'
 import { type ThreadAddress } from '../bus.ts'
 import type { Reader } from '../encoding/reader.ts'
 import type { Writer } from '../encoding/writer.ts'
+import { PeerClock } from './peer-clock.ts'
 
 /*
  * Flow control. A note after each frame's header tells how much its sender has sent to this receiver and received from it:
+ *   mark          u8
+ *   time          f64, the sender's clock, from which the budgets of perishable messages count; see `peer-clock.ts`
+ *   lead          f64, the least by which the receiver's clock leads it
+ *   unused        12 bytes; releases before 0.9.0 skip the times too
  *   account       u32, changes whenever the counts restart
  *   sent          u32, total sent on this account, including this frame; wraps at 2^32
  *   peer account  u32, the receiver's account that `taken` refers to; 0: unknown
  *   taken         u32, total received on that account
  * All values are totals, so the next note makes up for one that is lost, duplicated or reordered.
- * The note has the form of a message to an actor `credit`, which does not exist. So earlier versions, which ignore the frame's
- * flags, skip it.
  */
-const notePrefix = Buffer.from([
-  // Length of the rest, control lane, name of the actor, plain codec; then a map with `kind` and one more entry.
-  ...[0xaa, 0x80, 0, 1, 6, ...Buffer.from('credit'), 0, 0x82, 0xa4, ...Buffer.from('kind')],
-  ...[0xa6, ...Buffer.from('credit'), 0xa1, 0x6e, 0xc4, 16]
-])
-notePrefix[0] = 0x80 | (notePrefix.length - 3 + 16)
+const noteMark = 0xaa
+const timeAt = 1
+const leadAt = 9
+const countsAt = 29
 
 /** Size of a note, in bytes. */
-export const noteBytes: number = notePrefix.length + 16
+export const noteBytes: number = countsAt + 16
 
 /** Minimum cost of a message. Many small messages cost their receiver more than their bytes. */
 export const creditMessageBytesMin = 256
@@ -50,7 +51,11 @@ export class CreditAccount {
   acknowledged = 0
   /** The other side has asked for an acknowledgement. */
   isAsked = false
+  /** This side wants an answer, to learn the other's clock. */
+  asks = false
   isOwing = false
+  /** The clock of the side that keeps the account `peer`. */
+  clock = new PeerClock()
 
   constructor(thread: ThreadAddress, id: number) {
     this.thread = thread
@@ -65,6 +70,8 @@ export class CreditAccount {
 
 /** The accounts of one thread. */
 export class CreditLedger {
+  /** The thread's monotonic clock, in milliseconds. */
+  readonly now: () => number
   readonly #accounts = new Map<ThreadAddress, CreditAccount>()
   readonly #accountsMax: number
   readonly #tellAfterBytes: number
@@ -76,7 +83,8 @@ export class CreditLedger {
    * @param accountsMax once this limit is reached, no accounts are opened for threads that only send to this one
    * @param tellAfterBytes after this much has arrived, an acknowledgement is sent even if there is nothing else to send
    */
-  constructor(firstId: number, accountsMax: number, tellAfterBytes: number) {
+  constructor(firstId: number, accountsMax: number, tellAfterBytes: number, now: () => number) {
+    this.now = now
     this.#nextId = firstId
     this.#accountsMax = accountsMax
     this.#tellAfterBytes = tellAfterBytes
@@ -106,12 +114,19 @@ export class CreditLedger {
     account.progress++
   }
 
-  /** Processes the content of a note. */
-  take(sender: ThreadAddress, id: number, sent: number, peer: number, taken: number, isAsking: boolean): void {
-    if (id === 0) return
+  /** Processes the counts of a note. @returns the sender's account, if it has one */
+  take(
+    sender: ThreadAddress,
+    id: number,
+    sent: number,
+    peer: number,
+    taken: number,
+    isAsking: boolean
+  ): CreditAccount | undefined {
+    if (id === 0) return undefined
     let account = this.#accounts.get(sender)
     if (account === undefined) {
-      if (this.#accounts.size >= this.#accountsMax) return
+      if (this.#accounts.size >= this.#accountsMax) return undefined
       account = this.open(sender)
     }
     const { inFlight } = account
@@ -127,6 +142,17 @@ export class CreditLedger {
     }
     assert(account.inFlight <= inFlight, 'a note never takes credit away, whatever its numbers')
     if (isAsking) account.isAsked = true
+    this.#listIfOwed(account)
+    return account
+  }
+
+  /** Has the outbox ask the other side for an answer. */
+  ask(account: CreditAccount): void {
+    account.asks = true
+    this.#listIfOwed(account)
+  }
+
+  #listIfOwed(account: CreditAccount): void {
     if (!account.isOwing && this.isOwed(account)) {
       account.isOwing = true
       this.#owing.push(account)
@@ -144,12 +170,13 @@ export class CreditLedger {
 
   /** Whether to acknowledge now; smaller amounts wait for the next regular frame. */
   isOwed(account: CreditAccount): boolean {
-    return account.isAsked || (account.seen - account.acknowledged) >>> 0 >= this.#tellAfterBytes
+    return account.isAsked || account.asks || (account.seen - account.acknowledged) >>> 0 >= this.#tellAfterBytes
   }
 
   /** The other thread has restarted, or this is its first note. Whatever was sent before no longer counts as in flight. */
   #resetPeer(account: CreditAccount, id: number, sent: number): void {
     account.peer = id
+    account.clock = new PeerClock()
     account.seen = sent
     account.acknowledged = 0
     account.taken = account.sent
@@ -166,30 +193,41 @@ export class CreditLedger {
 
 const none: readonly CreditAccount[] = []
 
-/** Leaves room for a note. @returns the position of its numbers */
+/** Leaves room for a note. @returns its position */
 export function reserveNote(writer: Writer): number {
-  writer.raw(notePrefix)
-  return writer.reserve(16)
+  const at = writer.position
+  writer.u8(noteMark)
+  writer.raw(new Uint8Array(noteBytes - 1))
+  return at
 }
 
 /** @param account undefined for frames that go to every host */
-export function writeNote(buffer: Buffer, at: number, account: CreditAccount | undefined): void {
-  putU32(buffer, at, account?.id ?? 0)
-  putU32(buffer, at + 4, account?.sent ?? 0)
-  putU32(buffer, at + 8, account?.peer ?? 0)
-  putU32(buffer, at + 12, account?.seen ?? 0)
+export function writeNote(buffer: Buffer, at: number, account: CreditAccount | undefined, timeMs: number): void {
+  buffer.writeDoubleLE(timeMs, at + timeAt)
+  buffer.writeDoubleLE(account?.clock.leadAt(timeMs) ?? Number.NEGATIVE_INFINITY, at + leadAt)
+  putU32(buffer, at + countsAt, account?.id ?? 0)
+  putU32(buffer, at + countsAt + 4, account?.sent ?? 0)
+  putU32(buffer, at + countsAt + 8, account?.peer ?? 0)
+  putU32(buffer, at + countsAt + 12, account?.seen ?? 0)
+}
+
+export interface Note {
+  readonly timeMs: number
+  readonly leadMs: number
+  readonly id: number
+  readonly sent: number
+  readonly peer: number
+  readonly taken: number
 }
 
 /** Reads a note at the reader's position and moves past it. @throws {MalformedFrame} if it is not a note */
-export function readNote(reader: Reader, sender: ThreadAddress, ledger: CreditLedger | undefined, isAsking: boolean): void {
-  if (reader.remaining < noteBytes || reader.buffer[reader.position] !== notePrefix[0])
-    reader.fail('its credit note is malformed')
-  reader.position += notePrefix.length
-  const id = reader.u32()
-  const sent = reader.u32()
-  const peer = reader.u32()
-  const taken = reader.u32()
-  ledger?.take(sender, id, sent, peer, taken, isAsking)
+export function readNote(reader: Reader): Note {
+  const at = reader.position
+  if (reader.remaining < noteBytes || reader.u8() !== noteMark) reader.fail('its credit note is malformed')
+  const timeMs = reader.f64()
+  const leadMs = reader.f64()
+  reader.position = at + countsAt
+  return { timeMs, leadMs, id: reader.u32(), sent: reader.u32(), peer: reader.u32(), taken: reader.u32() }
 }
 
 function putU32(buffer: Buffer, at: number, value: number): void {

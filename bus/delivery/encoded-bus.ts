@@ -10,15 +10,19 @@ import {
   type ThreadAddress,
   threadOf
 } from '../bus.ts'
-import { type Codec, Reader, Writer } from '../codec.ts'
+import { type Codec, needsAge, Reader, Writer } from '../codec.ts'
 import { readEnvelope, writeEnvelope } from '../encoding/envelope.ts'
+import { machineMs, performance } from '../real-time.ts'
 import { WrappedBus } from '../wrapped-bus.ts'
+import { dated } from './undated-messages.ts'
 
 /** The messages of one turn for one thread. */
 export interface Frame extends Message {
   readonly kind: 'frame'
   readonly sender: ThreadAddress
   readonly bytes: Uint8Array
+  /** When it left another process, by `machineMs`. */
+  readonly sentMs?: number | undefined
 }
 
 export function frameTo(thread: ThreadAddress, message: Frame): Envelope {
@@ -88,7 +92,7 @@ export class EncodedBus extends WrappedBus {
     return super.close()
   }
 
-  protected open({ sender, bytes }: Frame, receiver: Pick<Receiver, 'deliver'>): void {
+  protected open({ sender, bytes, sentMs }: Frame, receiver: Pick<Receiver, 'deliver'>): void {
     const reader = new Reader().open(bytes)
     while (reader.position < bytes.length) {
       const end = reader.varint() + reader.position
@@ -99,7 +103,11 @@ export class EncodedBus extends WrappedBus {
       reader.position = end
       reader.end = bytes.length
       this.#messagesIn += 1
-      receiver.deliver(envelope)
+      if (sentMs === undefined || !needsAge(envelope, this.#codec)) receiver.deliver(envelope)
+      else {
+        const atMs = performance.now()
+        receiver.deliver(dated(envelope, Math.max(0, machineMs() - sentMs), atMs))
+      }
     }
   }
 }

@@ -1,14 +1,20 @@
 import { AddressCache } from '../encoding/address-cache.ts'
 import { type Envelope, hostOf, type ThreadAddress } from '../bus.ts'
-import { type Codec, MalformedFrame, Reader } from '../codec.ts'
-import { type CreditLedger, readNote } from './credit.ts'
+import { type Codec, MalformedFrame, needsAge, Reader } from '../codec.ts'
+import { type CreditAccount, type CreditLedger, readNote } from './credit.ts'
 import { readEnvelope } from '../encoding/envelope.ts'
-import { hasNote, isAsking, isPiece, magic, version } from '../encoding/frame.ts'
+import { hasNote, hasTimes, isAnswer, isAsking, isPiece, magic, version } from '../encoding/frame.ts'
 import { PieceCollector } from '../encoding/pieces.ts'
 import { clientHost } from '../subjects/subject.ts'
+import { type Arrival, UndatedMessages } from './undated-messages.ts'
 
 /** The rest of a frame is dropped after this many malformed messages. An error per byte would block the thread for seconds. */
 const malformedInFrameMax = 16
+
+/** Beyond this, a time is not that of a clock. */
+const timeMsMax = 2 ** 53
+
+type TimedFrame = Arrival & { readonly account: CreditAccount | undefined }
 
 /** Decodes the frames that a thread receives. */
 export class Inbox {
@@ -24,6 +30,7 @@ export class Inbox {
   readonly #fromClientsOnly: boolean
   readonly #ledger: CreditLedger | undefined
   readonly #pieces = new PieceCollector()
+  readonly #undated = new UndatedMessages()
   /** Flags of the current frame. */
   #flags = 0
 
@@ -56,22 +63,26 @@ export class Inbox {
    * read if the length is intact. Throws only errors of `deliver`.
    * @param frame the receiver may keep views of it
    * @param exceptOwn skip frames that this thread itself has sent to every host
+   * @param caller the user who has sent it
    */
-  open(frame: Uint8Array, deliver: (envelope: Envelope) => void, exceptOwn = false): void {
+  open(frame: Uint8Array, deliver: (envelope: Envelope) => void, exceptOwn = false, caller?: string): void {
     const reader = this.#reader
     let envelope: Envelope | undefined
     let sender: ThreadAddress
+    let timed: TimedFrame | undefined
     try {
-      sender = this.#readHeader(reader.open(frame), exceptOwn)
+      sender = this.#readHeader(reader.open(frame))
+      if (exceptOwn && sender === this.#self) return
+      timed = this.#readNote(reader, sender, caller)
     } catch (error) {
       this.#drop(error)
       return
     }
-    if (exceptOwn && sender === this.#self) return
-    if ((this.#flags & isPiece) !== 0) return this.#takePiece(sender, deliver)
+    if ((this.#flags & isPiece) !== 0) return this.#takePiece(sender, timed, deliver)
     const { buffer, end } = reader
     const { seed } = this.#addresses
     let at = reader.position
+    if (timed !== undefined && !this.#undated.isEmpty) this.#undated.release(timed, deliver)
     const malformedBefore = this.malformed
     while (at < end && this.malformed - malformedBefore < malformedInFrameMax) {
       envelope = undefined
@@ -90,21 +101,25 @@ export class Inbox {
         if (at < reader.position && reader.end === end) at = end
         this.#drop(error)
       }
-      if (envelope !== undefined) {
-        this.messages++
-        deliver(envelope)
-      }
+      if (envelope !== undefined) this.#deliver(envelope, frame, timed, deliver)
     }
     reader.close()
   }
 
-  #takePiece(sender: ThreadAddress, deliver: (envelope: Envelope) => void): void {
+  #deliver(envelope: Envelope, bytes: Uint8Array, timed: TimedFrame | undefined, deliver: (envelope: Envelope) => void): void {
+    this.messages++
+    if (timed === undefined || !needsAge(envelope, this.#codec)) deliver(envelope)
+    else if (!this.#undated.take(envelope, bytes, timed, deliver)) this.#ledger!.ask(timed.account!)
+  }
+
+  #takePiece(sender: ThreadAddress, timed: TimedFrame | undefined, deliver: (envelope: Envelope) => void): void {
     const reader = this.#reader
     let envelope: Envelope
+    let message: Buffer | undefined
     try {
       // Messages that clients may send to a door fit in one frame.
       if (this.#fromClientsOnly) reader.fail('clients send no pieces')
-      const message = this.#pieces.take(sender, reader)
+      message = this.#pieces.take(sender, reader)
       if (message === undefined) return
       const { seed } = this.#addresses
       envelope = readEnvelope(reader.open(message), this.#self, sender, seed, false, this.#codec, this.#addresses)
@@ -113,11 +128,10 @@ export class Inbox {
     } finally {
       reader.close()
     }
-    this.messages++
-    deliver(envelope)
+    this.#deliver(envelope, message, timed, deliver)
   }
 
-  #readHeader(reader: Reader, exceptOwn: boolean): ThreadAddress {
+  #readHeader(reader: Reader): ThreadAddress {
     if (reader.u8() !== magic) reader.fail('it does not begin as a frame does')
     const written = reader.u8()
     if (written !== version) reader.fail(`wire version ${written} is not known, ${version} is`)
@@ -125,9 +139,22 @@ export class Inbox {
     this.#flags = flags
     const sender = this.#addresses.thread(reader)
     if (this.#fromClientsOnly && hostOf(sender) !== clientHost) reader.fail('its sender is not a client')
-    if ((flags & hasNote) === 0) this.#ledger?.without(sender)
-    else if (!exceptOwn || sender !== this.#self) readNote(reader, sender, this.#ledger, (flags & isAsking) !== 0)
     return sender
+  }
+
+  /** @returns undefined if the frame has no times */
+  #readNote(reader: Reader, sender: ThreadAddress, caller: string | undefined): TimedFrame | undefined {
+    const flags = this.#flags
+    const ledger = this.#ledger
+    if ((flags & hasNote) === 0) return void ledger?.without(sender)
+    const { timeMs, leadMs, id, sent, peer, taken } = readNote(reader)
+    const account = ledger?.take(sender, id, sent, peer, taken, (flags & isAsking) !== 0)
+    if (ledger === undefined || (flags & hasTimes) === 0) return undefined
+    if (!(Math.abs(timeMs) < timeMsMax && leadMs < timeMsMax)) reader.fail('its times are not those of a clock')
+    const nowMs = ledger.now()
+    // An earlier life of this thread had another clock.
+    account?.clock.heard(timeMs, peer === account.id ? leadMs : Number.NEGATIVE_INFINITY, (flags & isAnswer) !== 0, nowMs)
+    return { account, clock: account?.clock, caller, theirMs: timeMs, nowMs }
   }
 
   #drop(error: unknown): void {

@@ -1,18 +1,25 @@
 import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import { type Address, type Envelope, everyHost, hostOf, type Ref, type ThreadAddress } from '../bus.ts'
-import { type Codec, Writer } from '../codec.ts'
+import { type Codec, needsAge, Writer } from '../codec.ts'
 import { costOf, type CreditAccount, CreditLedger, creditMessageBytesMin, reserveNote, writeNote } from './credit.ts'
 import { writeEnvelope } from '../encoding/envelope.ts'
-import { flagsAt, hasNote, isAsking, isPiece, magic, senderBytes, version } from '../encoding/frame.ts'
+import { flagsAt, hasNote, hasTimes, isAnswer, isAsking, isPiece, magic, senderBytes, version } from '../encoding/frame.ts'
 import { pieceCountOf, writePiece } from '../encoding/pieces.ts'
 import { SpareWriters } from '../encoding/spare-writers.ts'
 import { isAddress } from '../subjects/subject.ts'
+import { inexactShare } from './peer-clock.ts'
+
+/** Stands for the time of a message that is not perishable, or of a batch that has none. */
+const timeless = Number.POSITIVE_INFINITY
 
 /** An encoded message that waits for credit. */
 interface Held {
   readonly bytes: Buffer
   readonly replyTo: Ref | undefined
+  readonly budgetMs: number
+  /** When its budget began, or `timeless`. */
+  readonly atMs: number
   /** When the message times out. */
   readonly untilMs: number
 }
@@ -27,14 +34,14 @@ export class HeldMessages {
   }
 
   /** @param budgetMs how long the sender waits for the message; 0: unspecified */
-  push(bytes: Buffer, replyTo: Ref | undefined, budgetMs: number, nowMs: number): void {
+  push(bytes: Buffer, replyTo: Ref | undefined, budgetMs: number, nowMs: number, atMs = timeless): void {
     const waitMs = budgetMs > 0 ? Math.min(budgetMs, limits.creditWaitMsMax) : limits.creditWaitMsMax
-    this.#items.push({ bytes, replyTo, untilMs: nowMs + waitMs })
+    this.#items.push({ bytes, replyTo, budgetMs, atMs, untilMs: nowMs + waitMs })
   }
 
-  /** Bytes of the oldest message, which stays in the queue. */
-  peek(): Buffer | undefined {
-    return this.#items[this.#head]?.bytes
+  /** The oldest message, which stays in the queue. */
+  peek(): Held | undefined {
+    return this.#items[this.#head]
   }
 
   /** Removes the oldest message. */
@@ -70,6 +77,8 @@ interface Destination {
   messages: number
   /** Credit cost of the data messages in the writer. */
   cost: number
+  /** When the earliest budget of a perishable message in the writer began, or `timeless`. */
+  atMs: number
   /** Data messages wait, or were refused, for lack of credit. */
   isShort: boolean
   held: HeldMessages | undefined
@@ -87,7 +96,7 @@ export type Emit = (to: ThreadAddress, frame: Writer, messages: number) => void
 export interface OutboxOptions {
   /** Differs for each life of the thread, 32 bits. Default 0. */
   readonly life?: number
-  /** Monotonic milliseconds, used to time out messages that wait for credit. Default: time stands still. */
+  /** Monotonic milliseconds, for the times of frames and the waits for credit. Default: time stands still. */
   readonly now?: () => number
   /** Default `limits.creditBytesMax`. */
   readonly creditBytesMax?: number
@@ -134,11 +143,11 @@ export class Outbox {
     this.#creditBytesMax = options.creditBytesMax ?? limits.creditBytesMax
     this.#heldBytesMax = options.heldBytesMax ?? limits.creditHeldBytesMax
     this.#transfers = options.life ?? 0
-    this.ledger = new CreditLedger(options.life ?? 0, destinationsMax, this.#creditBytesMax / 4)
+    this.ledger = new CreditLedger(options.life ?? 0, destinationsMax, this.#creditBytesMax / 4, options.now ?? (() => 0))
     const header = new Writer(256)
     header.u8(magic)
     header.u8(version)
-    header.u8(hasNote)
+    header.u8(hasNote | hasTimes)
     header.raw(senderBytes(self))
     this.#noteAt = reserveNote(header)
     this.#header = Buffer.from(header.view())
@@ -159,7 +168,10 @@ export class Outbox {
   add(envelope: Envelope): boolean {
     const destination = this.#byAddress.get(envelope.to.address) ?? this.#addAddress(envelope.to.address)
     const isData = envelope.lane === 'data'
-    if (isData && (destination.held !== undefined || !this.#hasCredit(destination))) return this.#hold(destination, envelope)
+    const atMs = needsAge(envelope, this.#codec) ? (envelope.atMs ?? this.#now()) : timeless
+    if (isData && (destination.held !== undefined || !this.#hasCredit(destination)))
+      return this.#hold(destination, envelope, atMs)
+    this.#date(destination, atMs, envelope.budgetMs)
     const writer = destination.writer ?? this.#begin(destination)
     const start = writer.position
     writeEnvelope(envelope, destination.thread.length, this.#self, this.#codec, writer)
@@ -168,7 +180,7 @@ export class Outbox {
       const message = Buffer.from(writer.buffer.subarray(start, writer.position))
       writer.position = start
       if (!this.#isSendable(destination, size)) return false
-      this.#sendInPieces(destination, message)
+      this.#sendInPieces(destination, message, atMs)
       return true
     }
     const cost = isData ? costOf(size) : 0
@@ -177,7 +189,8 @@ export class Outbox {
       destination.cost += cost
       return true
     }
-    if (destination.messages > 0 && writer.position > limits.busMessageBytesMax) this.#splitBefore(destination, writer, start)
+    if (destination.messages > 0 && writer.position > limits.busMessageBytesMax)
+      this.#splitBefore(destination, writer, start, atMs)
     destination.messages++
     destination.cost += cost
     this.#sendBatch(destination)
@@ -240,6 +253,13 @@ export class Outbox {
     this.#spare.give(writer)
   }
 
+  /** A frame has one time for all its messages. One that would lose much of its budget by that begins a new batch. */
+  #date(destination: Destination, atMs: number, budgetMs: number): void {
+    if (atMs === timeless) return
+    if (destination.messages > 0 && atMs - destination.atMs > budgetMs * inexactShare) this.#sendBatch(destination)
+    destination.atMs = destination.messages > 0 ? Math.min(destination.atMs, atMs) : atMs
+  }
+
   #begin(destination: Destination): Writer {
     const writer = this.#spare.take()
     writer.raw(this.#header)
@@ -253,6 +273,7 @@ export class Outbox {
     assert(destination.cost === 0, 'a batch without messages uses no credit')
     if (destination.writer !== undefined) this.recycle(destination.writer)
     destination.writer = undefined
+    destination.atMs = timeless
   }
 
   #isSendable({ thread }: Destination, bytes: number): boolean {
@@ -262,14 +283,15 @@ export class Outbox {
   }
 
   /** @param message includes its length prefix, which pieces do not need */
-  #sendInPieces(destination: Destination, message: Buffer): void {
+  #sendInPieces(destination: Destination, message: Buffer, atMs: number): void {
     if (destination.messages > 0) this.#sendBatch(destination)
     const body = message.subarray(messageLengthBytes)
     this.#transfers = (this.#transfers + 1) >>> 0
     const count = pieceCountOf(body.length)
     for (let index = 0; index < count; index++) {
       const writer = destination.writer ?? this.#begin(destination)
-      writer.buffer[flagsAt] = hasNote | isPiece
+      writer.buffer[flagsAt]! |= isPiece
+      destination.atMs = atMs
       writePiece(writer, body, this.#transfers, index)
       destination.cost = costOf(writer.position)
       destination.messages = index === count - 1 ? 1 : 0
@@ -278,17 +300,19 @@ export class Outbox {
   }
 
   #sendBatch(destination: Destination): void {
-    const { writer, messages, account, cost } = destination
+    const { writer, messages, account, cost, atMs } = destination
     destination.writer = undefined
+    destination.atMs = timeless
     destination.messages = 0
     destination.cost = 0
     assert(writer !== undefined, 'credit is charged only for a batch that was begun')
     if (account !== undefined) {
       account.sent = (account.sent + cost) >>> 0
       account.acknowledged = account.seen
-      account.isAsked = false
+      writer.buffer[flagsAt]! |= (account.isAsked ? isAnswer : 0) | (account.asks ? isAsking : 0)
+      account.isAsked = account.asks = false
     }
-    writeNote(writer.buffer, this.#noteAt, account)
+    writeNote(writer.buffer, this.#noteAt, account, atMs === timeless ? this.#now() : atMs)
     this.#emit(destination.thread, writer, messages)
   }
 
@@ -297,7 +321,7 @@ export class Outbox {
     const isBegun = destination.writer !== undefined
     const writer = destination.writer ?? this.#begin(destination)
     if (!isBegun) this.#waiting.pop()
-    if (asks) writer.buffer[flagsAt] = hasNote | isAsking
+    if (asks) writer.buffer[flagsAt]! |= isAsking
     this.#sendBatch(destination)
   }
 
@@ -306,7 +330,7 @@ export class Outbox {
   }
 
   /** Handles a message without credit: it is queued or refused. */
-  #hold(destination: Destination, envelope: Envelope): boolean {
+  #hold(destination: Destination, envelope: Envelope, atMs: number): boolean {
     const { account } = destination
     this.#markShort(destination)
     if (account === undefined || destination.stuckAt === account.progress || this.#heldBytes >= this.#heldBytesMax) return false
@@ -316,7 +340,7 @@ export class Outbox {
     if (!this.#isSendable(destination, scratch.position)) return false
     const nowMs = this.#now()
     destination.held ??= new HeldMessages()
-    destination.held.push(Buffer.from(scratch.view()), envelope.message.replyTo, envelope.budgetMs, nowMs)
+    destination.held.push(Buffer.from(scratch.view()), envelope.message.replyTo, envelope.budgetMs, nowMs, atMs)
     this.#heldBytes += costOf(scratch.position)
     return true
   }
@@ -350,14 +374,14 @@ export class Outbox {
     const { held, account } = destination
     if (held === undefined) return
     assert(account !== undefined, 'messages to every host never wait for credit')
-    for (let bytes = held.peek(); bytes !== undefined; bytes = held.peek()) {
+    for (let next = held.peek(); next !== undefined; next = held.peek()) {
       if (held.isOver(nowMs)) {
         this.#options.refused?.(this.#unhold(held))
         continue
       }
       if (!this.#hasCredit(destination)) break
       this.#unhold(held)
-      this.#append(destination, bytes)
+      this.#append(destination, next)
     }
     if (held.length === 0) {
       destination.held = undefined
@@ -387,11 +411,12 @@ export class Outbox {
     return item.replyTo
   }
 
-  #append(destination: Destination, message: Buffer): void {
-    if (message.length > limits.busMessageBytesMax) return this.#sendInPieces(destination, message)
+  #append(destination: Destination, { bytes: message, atMs, budgetMs }: Held): void {
+    if (message.length > limits.busMessageBytesMax) return this.#sendInPieces(destination, message, atMs)
     if (destination.messages > 0 && (destination.writer?.position ?? 0) + message.length > limits.batchBytesMax) {
       this.#sendBatch(destination)
     }
+    this.#date(destination, atMs, budgetMs)
     const writer = destination.writer ?? this.#begin(destination)
     writer.raw(message)
     destination.messages++
@@ -400,11 +425,12 @@ export class Outbox {
   }
 
   /** The last message does not fit in the frame: sends those before it, and starts a new batch with it. */
-  #splitBefore(destination: Destination, writer: Writer, start: number): void {
+  #splitBefore(destination: Destination, writer: Writer, start: number, atMs: number): void {
     const last = Buffer.from(writer.buffer.subarray(start, writer.position))
     writer.position = start
     this.#sendBatch(destination)
     this.#begin(destination).raw(last)
+    destination.atMs = atMs
   }
 
   #addAddress(address: Address): Destination {
@@ -423,6 +449,7 @@ export class Outbox {
       writer: undefined,
       messages: 0,
       cost: 0,
+      atMs: timeless,
       isShort: false,
       held: undefined,
       stuckAt: -1,
@@ -444,6 +471,6 @@ export class Outbox {
   }
 
   #now(): number {
-    return this.#options.now?.() ?? 0
+    return this.ledger.now()
   }
 }

@@ -4,7 +4,7 @@ import { noteBytes } from '../delivery/credit.ts'
 
 /*
  * A frame: magic u8, version u8, flags u8 (below), the sender's thread (u8 length, text), the credit note if flagged, then
- * messages to the end. Earlier versions ignore the flags, so they must be able to skip anything that a flag announces.
+ * messages to the end. A release ignores flags that it does not know, so it must be able to skip what they announce.
  */
 export const magic = 0xca
 export const version = 1
@@ -13,6 +13,10 @@ export const hasNote = 1
 export const isAsking = 2
 /** The frame contains one piece of a message, see `pieces.ts`. */
 export const isPiece = 4
+/** The note has times. */
+export const hasTimes = 8
+/** The frame is the first since its receiver has asked for an acknowledgement. */
+export const isAnswer = 16
 export const flagsAt = 2
 /** Offset of the sender's name. */
 export const senderAt = 3

@@ -1,8 +1,9 @@
 import { limits } from '../../model/limits.ts'
 import { Outbox, type OutboxOptions } from '../delivery/outbox.ts'
 import type { Bus, BusFigures, Envelope, Receiver, ThreadAddress } from '../bus.ts'
-import type { Codec } from '../codec.ts'
+import { type Codec, needsAge } from '../codec.ts'
 import { Inbox } from '../delivery/inbox.ts'
+import { dated } from '../delivery/undated-messages.ts'
 
 /** A batch in flight: encoded bytes, or the envelopes themselves. */
 export type Cargo = Buffer | readonly Envelope[]
@@ -50,8 +51,11 @@ export class MemoryBus implements Bus {
   constructor(thread: ThreadAddress, end: MemoryEnd) {
     this.thread = thread
     this.#end = end
-    this.#deliver = envelope => this.#receiver?.deliver(envelope)
+    // The actors' clock need not be the network's, so no `atMs` passes between them.
+    this.#deliver = envelope =>
+      this.#receiver?.deliver(envelope.ageMs === undefined ? envelope : dated(envelope, envelope.ageMs, undefined))
     if (end.encode) {
+      const life = end.nextLife()
       const outbox: Outbox = new Outbox(
         thread,
         end.codec,
@@ -63,8 +67,9 @@ export class MemoryBus implements Bus {
         },
         {
           ...end.outbox,
-          life: end.nextLife(),
-          now: end.now,
+          life,
+          // Each life has a clock of its own. As in a new process, that of a later one shows less.
+          now: () => end.now() - life,
           refused: replyTo => {
             this.#refused++
             if (replyTo !== undefined) this.#receiver?.refused?.(replyTo)
@@ -94,9 +99,11 @@ export class MemoryBus implements Bus {
     if (receiver.refused === undefined) this.#outbox?.refuseAtOnce()
   }
 
-  send(envelope: Envelope): boolean {
+  send(given: Envelope): boolean {
+    const isPerishable = needsAge(given, this.#end.codec)
+    const envelope = isPerishable ? { ...given, atMs: this.#end.now() } : given
     if (this.#open && this.#end.intercepts(this.thread, envelope)) return true
-    const taken = this.#open && (this.#outbox?.add(envelope) ?? this.#queue(envelope))
+    const taken = this.#open && (this.#outbox?.add(isPerishable ? { ...given, atMs: undefined } : given) ?? this.#queue(envelope))
     if (!taken) this.#refused++
     return taken
   }
@@ -145,7 +152,8 @@ export class MemoryBus implements Bus {
       if (this.#open) this.#outbox?.settle()
     } else {
       this.#messagesIn += cargo.length
-      for (const envelope of cargo) receiver.deliver(envelope)
+      const { codec, now } = this.#end
+      for (const each of cargo) receiver.deliver(needsAge(each, codec) ? dated(each, now() - each.atMs!, undefined) : each)
     }
     receiver.delivered()
   }

@@ -361,7 +361,7 @@ export class NatsBus implements Bus {
     this.#batchesIn++
     this.#bytesIn += frame.length
     this.caller = caller
-    this.#inbox.open(frame, this.#deliver, exceptOwn)
+    this.#inbox.open(frame, this.#deliver, exceptOwn, caller)
     this.caller = undefined
     receiver.delivered()
     if (this.#home.connected) this.#outbox.settle()

@@ -1,5 +1,6 @@
 import { type Bus, type BusFigures, type Envelope, type Receiver, type ThreadAddress, threadOf } from '../../bus/bus.ts'
 import { type Frame, frameTo } from '../../bus/delivery/encoded-bus.ts'
+import { machineMs } from '../../bus/real-time.ts'
 import type { HolderConnection } from './holder-connection.ts'
 
 /** Carries the frames of a guest's `EncodedBus` over its present connection. Frames are never kept for a later one. */
@@ -45,7 +46,8 @@ export class GuestBus implements Bus {
   flush(flush = 0): void {
     for (const { to, message } of this.#frames.splice(0)) {
       const { bytes } = message as Frame
-      if (this.#connection?.send({ kind: 'frame', flush, thread: threadOf(to.address), bytes }) === true) {
+      const sentMs = this.#connection?.sharesClock === true ? machineMs() : undefined
+      if (this.#connection?.send({ kind: 'frame', flush, thread: threadOf(to.address), bytes, sentMs }) === true) {
         this.#figures.batchesOut += 1
         this.#figures.bytesOut += bytes.length
       } else this.#figures.refused += 1

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { MalformedFrame } from '../../bus/codec.ts'
 import type { Frame } from '../../bus/delivery/encoded-bus.ts'
+import { machineMs } from '../../bus/real-time.ts'
 import { limits } from '../../model/limits.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import type { AuditTrail } from '../../ops/audit/audit-trail.ts'
@@ -146,7 +147,8 @@ export class GuestDoor {
     const guest = { address, socket, isHolder: hello.isHolder, flush: 0, hasOverflowed: false }
     this.#guests.get(address)?.socket.destroy()
     this.#guests.set(address, guest)
-    sendPacket(socket, { kind: 'welcome', host: host.name, pid, terms: termsOf(host), opening: this.#record(hello) })
+    const opening = this.#record(hello)
+    sendPacket(socket, { kind: 'welcome', host: host.name, pid, terms: termsOf(host), opening, sentMs: machineMs() })
     return guest
   }
 
@@ -169,7 +171,7 @@ export class GuestDoor {
     if (packet.kind !== 'frame') throw new MalformedFrame(`a guest has sent ${packet.kind}`, 0)
     if (!this.#isTaking) return
     guest.flush = Math.max(guest.flush, packet.flush)
-    this.#parts.bus.fromGuest(packet.thread, { kind: 'frame', sender: guest.address, bytes: packet.bytes })
+    this.#parts.bus.fromGuest(packet.thread, { kind: 'frame', sender: guest.address, bytes: packet.bytes, sentMs: packet.sentMs })
   }
 
   #send(address: ThreadAddress, { sender, bytes }: Frame): void {

@@ -1,4 +1,5 @@
 import { createConnection, type Socket } from 'node:net'
+import { machineMs } from '../../bus/real-time.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { type FramePacket, type Hello, type Packet, receivePackets, sendPacket, type Welcome } from './packets.ts'
@@ -12,13 +13,16 @@ const absenceCodes: readonly unknown[] = ['ENOENT', 'ECONNREFUSED', 'ECONNRESET'
 /** One connection of a guest to one holder. */
 export class HolderConnection {
   readonly welcome: Welcome
+  /** Whether the holder reads the times of frames, and has the same `machineMs`. */
+  readonly sharesClock: boolean
   /** Resolves when no further reply will arrive, with the last flush that may have had an effect. */
   readonly ended: Promise<number>
   onFrame: ((frame: FramePacket) => void) | undefined
   readonly #socket: Socket
   #flush = 0
 
-  private constructor(socket: Socket, welcome: Welcome) {
+  private constructor(socket: Socket, welcome: Welcome, helloMs: number) {
+    this.sharesClock = welcome.sentMs !== undefined && helloMs <= welcome.sentMs && welcome.sentMs <= machineMs()
     this.#socket = socket
     this.welcome = welcome
     this.ended = new Promise(resolve => socket.once('close', () => resolve(this.#flush)))
@@ -29,6 +33,7 @@ export class HolderConnection {
     const greet = (path: string) =>
       new Promise<HolderConnection | undefined>((resolve, reject) => {
         let connection: HolderConnection | undefined
+        const helloMs = machineMs()
         const socket = createConnection(path)
         const silent = systemClock.after(welcomeMsMax, () => socket.destroy())
         socket.on('error', (cause: NodeJS.ErrnoException) => {
@@ -39,7 +44,7 @@ export class HolderConnection {
         receivePackets(socket, packet => {
           if (connection !== undefined) return connection.#receive(packet)
           silent.cancel()
-          if (packet.kind === 'welcome') resolve((connection = new HolderConnection(socket, packet)))
+          if (packet.kind === 'welcome') resolve((connection = new HolderConnection(socket, packet, helloMs)))
           else socket.destroy(new Error(packet.kind === 'refusal' ? packet.why : `its holder has sent ${packet.kind}`))
         })
         sendPacket(socket, hello)

@@ -11,9 +11,11 @@ import type { SharedTerms } from './shared-terms.ts'
  * What travels on the socket of a shared store. A packet is the length of the rest (u32) and a tag (u8), followed by
  *   tag 0   a frame of the bus: flush (varint), thread (u8 length, text), then messages to the end, as in `bus/encoding/envelope.ts`
  *   tag 1   any other kind, as JSON
+ *   tag 2   `sentMs` (f64), and then as tag 0
  */
 const frameTag = 0
 const jsonTag = 1
+const timedFrameTag = 2
 const lengthBytes = 4
 
 /** A frame has all messages of one turn, such as a thousand values of the largest size. */
@@ -29,6 +31,8 @@ export interface FramePacket {
   /** The holder's thread that receives it, or has sent it. */
   readonly thread: ThreadAddress
   readonly bytes: Uint8Array
+  /** When a guest has sent it, by `machineMs`. Only set if the holder's welcome has shown the same clock. */
+  readonly sentMs?: number | undefined
 }
 
 /** A guest's first packet. */
@@ -49,6 +53,8 @@ export interface Welcome {
   readonly host: string
   readonly pid: number
   readonly terms: SharedTerms
+  /** By `machineMs`. Releases before 0.9.0 have none. */
+  readonly sentMs?: number | undefined
   /** See `StoreSettings.opening`. Set if the holder has now recorded the guest. */
   readonly opening?: string | undefined
 }
@@ -80,8 +86,10 @@ const head = new Writer(256)
 export function packetBytes(packet: Packet): Buffer {
   head.clear()
   head.reserve(lengthBytes)
-  head.u8(packet.kind === 'frame' ? frameTag : jsonTag)
-  if (packet.kind === 'frame') {
+  if (packet.kind !== 'frame') head.u8(jsonTag)
+  else {
+    head.u8(packet.sentMs === undefined ? frameTag : timedFrameTag)
+    if (packet.sentMs !== undefined) head.f64(packet.sentMs)
     head.varint(packet.flush)
     head.token(packet.thread, 0)
   }
@@ -125,10 +133,17 @@ export class PacketReader {
   }
 }
 
+function frameOf(reader: Reader): FramePacket {
+  return { kind: 'frame', flush: reader.varint(), thread: reader.token() as ThreadAddress, bytes: reader.raw(reader.remaining) }
+}
+
 function packetOf(reader: Reader): Packet {
   const tag = reader.u8()
-  if (tag === frameTag)
-    return { kind: 'frame', flush: reader.varint(), thread: reader.token() as ThreadAddress, bytes: reader.raw(reader.remaining) }
+  if (tag === frameTag) return frameOf(reader)
+  if (tag === timedFrameTag) {
+    const sentMs = reader.f64()
+    return Number.isFinite(sentMs) ? { sentMs, ...frameOf(reader) } : reader.fail('a frame has no valid time')
+  }
   let value: unknown
   try {
     if (tag === jsonTag) value = JSON.parse(reader.raw(reader.remaining).toString())

@@ -25,7 +25,7 @@ export const clockOffsetMsMax = 500
 /**
  * Two clocks that are never set drift apart by less than this: 500 ppm, the fastest rate at which the kernel corrects a clock.
  */
-const driftShare = 0.0005
+export const driftShare = 0.0005
 /** Resolution: clocks are read in whole milliseconds. */
 const grainMs = 1
 

@@ -252,7 +252,7 @@ export class ActorCell implements Child, ContextOwner {
         context.deadlineMs = lane.deadlineMs
         context.traceparent = lane.traceparent
         lane.shift()
-        if (context.deadlineMs < host.recently()) {
+        if (context.deadlineMs < host.recently() && behaviour.takesExpired?.(item) !== true) {
           this.#figures.expired.add()
           continue
         }

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { PauseWatch, timeoutAfter } from '../../api/client/requests/blocked-time.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { fits } from '../patterns.ts'
@@ -8,7 +9,7 @@ import { acceptAll, Coordinators, putOf, rejection, type RequestHandler } from '
 import { view } from './client-store-rig.ts'
 
 /** A client whose thread can be blocked: time passes, and then its timers fire before any input is read. */
-function blockable(answer: RequestHandler) {
+function blockable(answer: RequestHandler, waitsForRoom = false) {
   const cluster = new Coordinators(['a', 'b', 'c'], answer)
   const timers = new Map<() => void, number>()
   let blockedMs = 0
@@ -27,7 +28,7 @@ function blockable(answer: RequestHandler) {
     blockedMs += ms
     for (const [fire, dueMs] of timers) if (dueMs <= clock.now()) fire()
   }
-  const core = cluster.core({ view, clock, pauses: new PauseWatch(clock) })
+  const core = cluster.core({ view, clock, waitsForRoom, pauses: new PauseWatch(clock) })
   return { cluster, clock, block, put: () => core.put(putOf(keyOfText('b', 'k')), noOptions, 500) }
 }
 
@@ -37,6 +38,20 @@ t.test('blocked program: the time of a write is up before its reply is read → 
   block(3_000)
   fits(t, await cluster.settle(written), { kind: 'written' })
 })
+
+for (const isProgram of [true, false])
+  t.test(
+    `I59: a write is refused after a block → ${isProgram ? 'a program retries' : 'a door does not: its caller is gone'}`,
+    async t => {
+      const late = { kind: 'refused', fault: fault('overloaded', 'late', { outcome: 'refused' }), epoch: view.epoch }
+      let attempts = 0
+      const { cluster, block, put } = blockable(request => (attempts++ === 0 ? late : acceptAll(request)), isProgram)
+      const ended = put().catch((error: unknown) => error)
+      block(3_000)
+      fits(t, await cluster.settle(ended), isProgram ? { kind: 'written' } : { code: 'timeout', outcome: 'refused' })
+      t.equal(attempts, isProgram ? 2 : 1)
+    }
+  )
 
 t.test('blocked program: again and again, and the hosts are silent → a write still times out', async t => {
   const { block, put } = blockable(() => undefined)
@@ -54,6 +69,8 @@ t.test(
       await cluster.settle(put())
       return cluster.clock.now() - startedMs
     }
+    // The first write to each host also compares their clocks.
+    for (let round = 0; round < 3; round++) await tookMs()
     block(30_000)
     t.ok((await tookMs()) >= 100)
     await cluster.settle(pause(cluster.clock, 15_000))

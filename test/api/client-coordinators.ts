@@ -60,6 +60,7 @@ export class Coordinators {
     this.answer = answer
     this.network = new MemoryNetwork({
       schedule: (delay, fn) => void this.clock.after(delay, fn),
+      now: () => this.clock.now(),
       random: () => 0.5,
       codec: codecRegistry(wireCodecs),
       weather: { delayMinMs: delayMs, delayMaxMs: delayMs }

@@ -300,25 +300,16 @@ function framesOf(numbers: readonly number[]): Buffer[] {
   return frames
 }
 
-t.test(
-  'credit: a receiver of an earlier version → it reads the note as a message to an unknown actor, then the others',
-  async t => {
-    const [frame] = framesOf([1, 2])
-    // An earlier version ignores the flags.
-    frame![2] = 0
-    const inbox = new Inbox(b, contractCodec, error => t.fail(error.message))
-    const recorder = new RefusalRecorder()
-    inbox.open(frame!, each => recorder.deliver(each))
-    t.same(
-      recorder.envelopes.map(({ to, lane, message }) => [to.address, lane, message.kind]),
-      [
-        [addressOf(b, 'credit'), 'control', 'credit'],
-        [addressOf(b, 'x'), 'data', 'numbered'],
-        [addressOf(b, 'x'), 'data', 'numbered']
-      ]
-    )
-  }
-)
+t.test('credit: a receiver of a release before 0.9.0 → finds the mark, the counts and the messages at their places', async t => {
+  const [frame] = framesOf([1, 2])
+  const noteAt = 4 + a.length
+  t.equal(frame![noteAt], 0xaa)
+  t.ok(frame!.readUInt32LE(noteAt + 33) >= 2 * creditMessageBytesMin, 'the total that was sent')
+  const withoutNote = Buffer.concat([frame!.subarray(0, noteAt), frame!.subarray(noteAt + 45)]).fill(0, 2, 3)
+  const recorder = new RefusalRecorder()
+  new Inbox(b, contractCodec, error => t.fail(error.message)).open(withoutNote, each => recorder.deliver(each))
+  t.strictSame(recorder.numbers, [1, 2])
+})
 
 t.test('credit: the other thread runs an earlier version, or is downgraded to it → no limit applies', async t => {
   const [withNote] = framesOf([1])

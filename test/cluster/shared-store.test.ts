@@ -208,6 +208,32 @@ t.test(
   }
 )
 
+t.test('I59: a set times out at the frozen holder of a shared store → it is not carried out afterwards', async t => {
+  const data = temporaryDirectory(t)
+  const holder = await blockedHolder(t, data)
+  const store = await open(t, data)
+  const bucket = store.bucket('b')
+  await bucket.set('k', 'kept')
+  holder.kill('SIGSTOP')
+  await until(
+    'the holder is frozen',
+    () =>
+      bucket.get('other', { timeoutMs: 200 }).then(
+        () => false,
+        () => true
+      ),
+    timeoutMs
+  )
+  await rejectsWith(t, bucket.set('k', 'late', { timeoutMs: 500 }), { code: 'timeout' })
+  await rejectsWith(t, bucket.get('other', { timeoutMs: 200 }), { code: 'timeout' })
+  holder.kill('SIGCONT')
+  await bucket.set('other', 1)
+  t.equal((await bucket.get('k'))?.value, 'kept')
+  await store.close()
+  holder.stdin.end()
+  await once(holder, 'exit')
+})
+
 t.test('shared store: deleted and reopened before its old holder closes → the new holder keeps its socket', async t => {
   const data = join(temporaryDirectory(t), 'store')
   const old = await open(t, data)

@@ -36,6 +36,7 @@ export const movedAway = fault(
 )
 export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
 export const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
+export const promisedTooLate = fault('timeout', 'the owners of the key answered only after the time was up: try again')
 /** Enough owners have answered, but each time another host had already started to change the key. */
 export const contentionTimeout = fault(
   'timeout',
@@ -45,4 +46,5 @@ export const ringChangeTimeout = fault(
   'timeout',
   'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
 )
-for (const each of [overtaken, movedAway, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
+for (const each of [overtaken, movedAway, damaged, tooLate, promisedTooLate, contentionTimeout, ringChangeTimeout])
+  Object.freeze(each)

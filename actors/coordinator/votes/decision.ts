@@ -14,7 +14,15 @@ import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
 import { routeBy } from '../request-route.ts'
 import { type DecidedRequest, hasExpired } from './decided-request.ts'
-import { contentionTimeout, damaged, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
+import {
+  contentionTimeout,
+  damaged,
+  overtaken,
+  promisedTooLate,
+  ringChangeTimeout,
+  tooFewVotes,
+  tooLate
+} from './decision-faults.ts'
 import { DecisionPause, pauseEndMs } from './decision-pause.ts'
 import { DecisionRequests } from './decision-requests.ts'
 import { firstPhase, type Phase, stepAfter, type ValueFate, type VotingPhase } from './proposer-rules.ts'
@@ -246,6 +254,8 @@ export class Decision implements Proposer {
       requests.refuseSent(overtaken, state, context)
       this.#sent.forget()
     }
+    // The reports may have been read long after the deadline, and then have values that were written since.
+    requests.refuseDue(context.now(), promisedTooLate, state, context)
     if (requests.isEmpty) return this.#end('failed', state, context)
     requests.applyTo(present, round, state, context)
     this.#write('writing', round, requests.result, state, context)

@@ -121,6 +121,7 @@ const get: MessageCodec<GetRequest> = {
 const put: MessageCodec<PutRequest> = {
   tag: 2,
   kind: 'put',
+  isPerishable: true,
   write(message, writer) {
     const hasConditions = message.ifMatch !== '' || message.ttlSeconds !== 0
     const hasWholeTtl = isWholeTtl(message.ttlSeconds)
@@ -171,6 +172,7 @@ const put: MessageCodec<PutRequest> = {
 const del: MessageCodec<DeleteRequest> = {
   tag: 3,
   kind: 'delete',
+  isPerishable: true,
   write(message, writer) {
     writer.latin1(message.key)
     writeOptions(message.options, writer)

@@ -9,6 +9,7 @@ import {
   type CoordinatorContext,
   type CoordinatorState,
   correlationOf,
+  mintBudgetOf,
   type RequestInFlight
 } from '../coordinator-state.ts'
 import { PutOperation } from './put-operation.ts'
@@ -107,7 +108,11 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     state.bytes += bytes
     this.#ownAwaited |= 1 << place
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, place))
-    context.send(replicas[selfSlot]!.vnode, writeOf(routed, basis, undefined, replyTo, state, context), budgetOf(routed, context))
+    context.send(
+      replicas[selfSlot]!.vnode,
+      writeOf(routed, basis, undefined, replyTo, state, context),
+      mintBudgetOf(routed, context)
+    )
   }
 
   /** A write that is minted later gets an operation of its own. */

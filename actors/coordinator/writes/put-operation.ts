@@ -13,6 +13,7 @@ import {
   type CoordinatorContext,
   type CoordinatorState,
   correlationOf,
+  mintBudgetOf,
   end,
   noteAnswer,
   type RequestInFlight,
@@ -141,7 +142,7 @@ export class PutOperation implements RequestInFlight {
     this.slots.asked(slot, context.recently())
     const standIn = replica.isFallback ? this.slots.ownerOf(slot).host.uid : undefined
     const write = writeOf(this.#routed, this.#basis, standIn, context.replyRef(correlationOf(this.id, slot)), state, context)
-    context.send(replica.vnode, write, budgetOf(this, context), this.slots.traceparentOf(slot))
+    context.send(replica.vnode, write, mintBudgetOf(this, context), this.slots.traceparentOf(slot))
   }
 
   /** Instead of `start`, for a write that began in a list. The list has entered into `slots` what the replicas did. */

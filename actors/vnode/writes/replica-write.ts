@@ -58,6 +58,7 @@ const beginsEpoch = fault(
   'this host has lost a write and is starting a new epoch: try again, or use another host',
   { outcome: 'refused' }
 )
+const timeIsUp = fault('timeout', 'the time was up before the write could begin: try again', { outcome: 'refused' })
 const readIsPurged = fault('unavailable', 'a value that this request has read was deleted and purged meanwhile: try again', {
   outcome: 'refused'
 })
@@ -74,6 +75,8 @@ export function recordIn(partition: number, key: Key, context: VnodeContext, isL
 export function mint(state: WritingVnode, message: Write, context: VnodeContext): void {
   const { key, durability, replyTo } = message
   const before = recordIn(state.partition, key, context, true)
+  // The mailbox has checked an earlier reading of the clock. If the thread froze since, the write would outrank later ones.
+  if (context.now() >= context.deadlineMs) return refuse(replyTo, timeIsUp, context)
   if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
   const draft = draftOf(state, message, before, context)
   if ('code' in draft) return refuse(replyTo, draft, context)

@@ -71,6 +71,11 @@ export interface AttemptsOptions {
   readonly preferredHost?: string | undefined
   /** The client's zone, whose owners are preferred. */
   readonly zone?: string | undefined
+  /**
+   * Set for a program's store: its calls on keys wait for room, except those on locks and the bookkeeping of jobs. Default false,
+   * since a door has to pass overload on to its clients.
+   */
+  readonly waitsForRoom?: boolean | undefined
   /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
   readonly asksOwners?: boolean | undefined
   /** Whether requests wait for `resume` while the bus has no connection, instead of trying at intervals; default false. */
@@ -305,7 +310,9 @@ export class Attempts {
     for (const request of this.inFlight.values()) {
       if (request.extensions++ >= extensionsMax) continue
       const awaitsDeadline = request.dueMs >= request.deadlineMs
-      request.deadlineMs = Math.min(request.deadlineMs + lateMs, this.resumedMs + request.timeoutMs)
+      const extraMs = Math.min(lateMs, this.resumedMs + request.timeoutMs - request.deadlineMs)
+      request.deadlineMs += extraMs
+      if (request.isWrite && this.#options.waitsForRoom !== true) request.graceMs += extraMs
       this.#wait(request, awaitsDeadline ? request.deadlineMs : Math.max(request.dueMs, this.resumedMs + blockedMsMin))
     }
   }
@@ -423,7 +430,13 @@ export class Attempts {
 
   #send(request: Request, to: Ref, nowMs: number): void {
     const { deadlineMs, traceparent, message, timeoutMs, hedges } = request
-    if (!this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent, message })) {
+    const budgetMs = deadlineMs - request.graceMs - nowMs
+    // On the wire, a budget of 0 would mean that there is no deadline.
+    if (budgetMs <= 0 && request.isWrite) {
+      this.figures.timeouts += 1
+      return this.#fail(request, withoutEffect(request, 'timeout', `it could not begin within ${timeoutMs} ms`))
+    }
+    if (!this.#bus.send({ to, lane: 'data', budgetMs, traceparent, message, atMs: nowMs })) {
       if (!this.#bus.connected && this.#options.awaitsResume === true) return this.#awaitResume(request)
       if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
       const error = notTaken(request)

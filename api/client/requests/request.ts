@@ -72,7 +72,10 @@ export class Request extends Waiting {
   message: Message
   /** Position of the key in the ring; 0 if the request goes to the actor in `to`. */
   readonly position: number
+  /** When it stops waiting for an answer. */
   deadlineMs: number
+  /** The part of that time which a door's write got back after a pause. Its caller has not waited, so no attempt may use it. */
+  graceMs = 0
   readonly timeoutMs: number
   readonly promise: Promise<Answer>
   readonly resolve: Resolve

@@ -97,6 +97,7 @@ export function recordBy(host: string, counter: number, value = 'v'): Uint8Array
  */
 export class CoordinatorRig {
   readonly clock = new VirtualClock()
+  readonly hostClock = this.clock.host(self)
   readonly disk = new VirtualDisk()
   /** Messages to vnodes on other hosts that the test has not answered yet. */
   readonly vnodeRequests: VnodeRequest[] = []
@@ -121,7 +122,7 @@ export class CoordinatorRig {
   constructor(options: RigOptions = {}) {
     costlyAssertions.areOn = true
     this.#options = options
-    const host = this.clock.host(self)
+    const host = this.hostClock
     const schedule = (delayMs: number, work: () => void) => void host.after(delayMs, work)
     const gateway = {
       send: (envelope: Envelope) => {

@@ -31,7 +31,7 @@ const client = clientThread('ABCDEFGHIJKLMNOPQRSTUV')
 const hostCodec = codecRegistry(wireCodecs)
 const clientCodec = codecRegistry(clientCodecs, { plain: false })
 const samples = sampleEnvelopes()
-const hostInbox = new Inbox(self, hostCodec, undefined, false, new CreditLedger(1, 64, 1_024))
+const hostInbox = new Inbox(self, hostCodec, undefined, false, new CreditLedger(1, 64, 1_024, () => 0))
 const clientInbox = new Inbox(self, clientCodec, undefined, true)
 
 /** What threads and clients send over the bus and direct links. */

@@ -1,0 +1,190 @@
+import t from 'tap'
+import { addressOf, type Envelope, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import type { Codec } from '../../bus/codec.ts'
+import { Inbox } from '../../bus/delivery/inbox.ts'
+import { Outbox } from '../../bus/delivery/outbox.ts'
+import { flagsAt, hasTimes } from '../../bus/encoding/frame.ts'
+import { limits } from '../../model/limits.ts'
+import { contractCodec, type Numbered, numberedMessage } from '../contract/bus-harness.ts'
+import fc from '../properties.ts'
+
+const codec: Codec = { ...contractCodec, isPerishable: () => true }
+const budgetMs = 2_000
+
+/** A thread whose frames stay on their way until the test has the other one read them. */
+class End {
+  readonly thread: ThreadAddress
+  readonly frames: Buffer[] = []
+  readonly got: Envelope[] = []
+  readonly outbox: Outbox
+  readonly #inbox: Inbox
+  nowMs: number
+
+  constructor(host: string, nowMs: number, life = 1) {
+    this.thread = threadAddressOf(host, 'data-0')
+    this.nowMs = nowMs
+    const options = { life, now: () => this.nowMs }
+    this.outbox = new Outbox(this.thread, codec, (_, frame) => void this.frames.push(Buffer.from(frame.view())), options)
+    this.#inbox = new Inbox(this.thread, codec, undefined, false, this.outbox.ledger)
+  }
+
+  add(other: End, { atMs = this.nowMs, bytes = 1, number = 0, budget = budgetMs } = {}): void {
+    const to = refTo(addressOf(other.thread, 'x'))
+    this.outbox.add({
+      to,
+      lane: 'data',
+      budgetMs: budget,
+      traceparent: undefined,
+      message: numberedMessage(0, number, bytes),
+      atMs
+    })
+  }
+
+  /** @returns the ages of what this has delivered, to the nearest 10 ms */
+  read(other: End, caller?: string): number[] {
+    const before = this.got.length
+    other.outbox.flush()
+    for (const frame of other.frames.splice(0)) this.#inbox.open(frame, each => this.got.push(each), false, caller)
+    this.outbox.settle()
+    return this.got.slice(before).map(({ ageMs }) => Math.round(ageMs! / 10) * 10)
+  }
+}
+
+function strangers() {
+  const [a, b] = [new End('a', 7_000_000), new End('b', 500)]
+  const pass = (ms: number): void => [a, b].forEach(end => (end.nowMs += ms))
+  return { a, b, pass }
+}
+
+/** What arrives at once, and what arrives after a round trip. */
+function exchange(a: End, b: End): number[][] {
+  const first = b.read(a)
+  a.read(b)
+  return [first, b.read(a)]
+}
+
+function acquainted() {
+  const pair = strangers()
+  pair.a.add(pair.b)
+  exchange(pair.a, pair.b)
+  return pair
+}
+
+t.test('ages: the first frames of a sender are held up → they arrive after a round trip, in order, with their ages', async t => {
+  const { a, b, pass } = strangers()
+  for (const ms of [4_000, 1_000]) {
+    a.add(b)
+    pass(ms)
+  }
+  t.strictSame(exchange(a, b), [[], [5_000, 1_000]])
+})
+
+for (const bytes of [1, 2 * limits.busMessageBytesMax])
+  t.test(
+    `ages: a known sender froze before it encoded ${bytes} bytes → that time counts, but not for its next message`,
+    async t => {
+      const { a, b, pass } = acquainted()
+      const atMs = a.nowMs
+      pass(3_000)
+      a.add(b, { atMs, bytes })
+      a.add(b)
+      t.strictSame(exchange(a, b), [[3_000, 0], []])
+    }
+  )
+
+t.test('ages: a message waits for credit → that time counts', async t => {
+  const { a, b, pass } = acquainted()
+  while (!a.outbox.isShort) a.add(b, { bytes: 500_000 })
+  pass(1_500)
+  t.strictSame(exchange(a, b)[1], [1_500])
+})
+
+t.test('ages: a day without frames → the clocks are compared again, and the drift costs the message nothing', async t => {
+  const { a, b, pass } = acquainted()
+  pass(86_400_000)
+  b.nowMs += 20_000
+  a.add(b)
+  t.strictSame(exchange(a, b), [[], [0]])
+})
+
+for (const nowMs of [0, 1e9])
+  t.test(`ages: the receiver restarts with a clock at ${nowMs} → what was known of the old one is not used`, async t => {
+    const { a, b, pass } = acquainted()
+    a.add(b)
+    pass(700)
+    t.strictSame(exchange(a, new End('b', nowMs, 99)), [[], [700]])
+  })
+
+for (const awake of ['a', 'b'] as const)
+  t.test(`ages: only the clock of ${awake} runs for a minute → they are right again after one reply`, async t => {
+    const pair = acquainted()
+    const { a, b, pass } = pair
+    pair[awake].nowMs += 60_000
+    a.add(b)
+    b.read(a)
+    b.add(a, { budget: 0 })
+    a.read(b)
+    a.add(b)
+    pass(900)
+    t.strictSame(exchange(a, b).flat(), [900])
+  })
+
+t.test('ages: a round trip of 400 ms → only the first message waits for one', async t => {
+  const { a, b, pass } = strangers()
+  const travel = (from: End, to: End): number[] => (pass(200), to.read(from))
+  a.add(b)
+  t.strictSame([travel(a, b), travel(b, a), travel(a, b)], [[], [], [800]])
+  a.add(b)
+  t.strictSame(travel(a, b), [400])
+})
+
+t.test(
+  "ages: another user answers under the sender's address → the message is not delivered with that user's rights",
+  async t => {
+    const { a, b } = strangers()
+    a.add(b)
+    b.read(a, 'reader')
+    a.read(b)
+    t.strictSame(b.read(a, 'admin'), [])
+  }
+)
+
+t.test('ages: a sender never answers → beyond the limit its messages count as too old, and later the room is free', async t => {
+  const { a, b, pass } = strangers()
+  for (let count = 0; count <= limits.undatedMessagesMax; count++) a.add(b)
+  t.strictSame(b.read(a), [budgetMs])
+  pass(limits.requestTimeoutMsMax)
+  b.frames.length = 0
+  const other = new End('c', 0)
+  other.add(b)
+  t.strictSame(exchange(other, b), [[], [0]])
+})
+
+t.test('ages: a frame of a release before 0.9.0 → delivered at once, without an age', async t => {
+  const { a, b } = strangers()
+  a.add(b)
+  a.outbox.flush()
+  a.frames[0]![flagsAt]! &= ~hasTimes
+  b.read(a)
+  t.strictSame([b.got.map(({ ageMs }) => ageMs), b.frames], [[undefined], []])
+})
+
+t.test('ages: any delays and losses, and clocks that drift → no message seems younger than it is', async () => {
+  const step = fc.tuple(fc.constantFrom('send', 'reply', 'forth', 'back', 'lose'), fc.constantFrom(0, 1, 90, 3_000))
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), fc.constantFrom(0.9996, 1, 1.0004), (steps, rate) => {
+      const { a, b } = strangers()
+      const sentMs: number[] = []
+      for (const [what, ms] of steps) {
+        a.nowMs += ms * rate
+        b.nowMs += ms
+        if (what === 'send') a.add(b, { number: sentMs.push(b.nowMs) - 1 })
+        else if (what === 'reply') b.add(a, { budget: 0 })
+        else if (what === 'forth') b.read(a)
+        else if (what === 'back') a.read(b)
+        else b.frames.pop()
+      }
+      return b.got.every(({ message, ageMs, atMs }) => ageMs! + 1 >= (atMs! - sentMs[(message as Numbered).number]!) * 0.998)
+    })
+  )
+})
