@@ -13,6 +13,7 @@ import { ExpiryCrew } from './clients/expiry-crew.ts'
 import { FaultInjector, type Loss } from './faults/fault-injector.ts'
 import { FeedCrew } from './clients/feed-crew.ts'
 import { StrandedWrites } from './checks/stranded-writes.ts'
+import { DeadlineWatch } from './checks/deadline-watch.ts'
 import { finalReader } from './checks/final-reader.ts'
 import { checkHints, hintsOnDisk } from './checks/hint-check.ts'
 import { LockCrew } from './clients/lock-crew.ts'
@@ -161,7 +162,9 @@ class Run {
     this.#rings = new RingWatch(this.#cluster, (invariant, text) => {
       if (!this.#oldCopies.hasServedOldRing) this.#check.report(invariant, undefined, text)
     })
+    const deadlines = new DeadlineWatch(scenario.encodes, (key, text) => this.#check.report('I59', key, text))
     this.#cluster.simulation.watch(seen => {
+      if (!this.#storeCheck.allowsRewrites) deadlines.see(seen)
       this.#oldCopies.see(seen)
       this.#rings.see(seen)
       observer.onMessage?.(seen)

@@ -21,6 +21,8 @@ export interface WorldOptions {
    * but sender and receiver share the message object. The history is the same only if neither changes it.
    */
   readonly encode?: boolean
+  /** Bytes of encoded messages that may be in flight to one thread. Further ones wait at their sender. Default: 8 MiB. */
+  readonly creditBytesMax?: number | undefined
 }
 
 /** A hundred times what busy clusters need. A thread that handles more in a second of virtual time would never stop. */
@@ -58,6 +60,7 @@ export class Simulation {
       random: () => chance.next(),
       codec: options.codec ?? applicationCodec(),
       encode: options.encode !== false,
+      credit: options.creditBytesMax === undefined ? {} : { creditBytesMax: options.creditBytesMax },
       ...(options.weather === undefined ? {} : { weather: options.weather })
     })
   }

@@ -59,7 +59,7 @@ export interface MemoryNetworkOptions {
  */
 export type Interceptor = (from: ThreadAddress, envelope: Envelope, deliver: () => void) => boolean
 
-/** Batches held for a paused host. As with a full socket buffer, further ones are lost. */
+/** Batches held for a paused host, or on one link. As with a full socket buffer, further ones are lost. */
 const heldBatchesMax = 65_536
 
 const calm: LinkWeather = Object.freeze({ delayMinMs: 0, delayMaxMs: 0, loss: 0, duplication: 0, reordering: 0 })
@@ -79,6 +79,9 @@ interface Link {
   readonly to: string
   weather: LinkWeather
   isCut: boolean
+  /** Number of calls of `hold` that still apply, and the batches that wait for their end. */
+  holds: number
+  readonly held: Batch[]
   line: Line | undefined
   /** Batches in flight that keep their order. Each arrival takes the oldest one, whichever batch it was scheduled for. */
   readonly inFlight: Batch[]
@@ -203,6 +206,18 @@ export class MemoryNetwork {
     this.#link(fromHost, toHost).isCut = false
   }
 
+  /**
+   * A cut that the connection outlasts: batches from one host to the other wait, and their sender is not told.
+   * @returns a function that ends it. The batches then arrive in order, even at a later run of their thread, as through a broker.
+   */
+  hold(fromHost: string, toHost: string): () => void {
+    const link = this.#link(fromHost, toHost)
+    link.holds++
+    return () => {
+      if (--link.holds === 0) for (const batch of link.held.splice(0)) this.#arrive(batch)
+    }
+  }
+
   /** Cuts all links between hosts of different groups, in both directions. Hosts in no group keep their links. */
   partition(groups: readonly (readonly string[])[]): void {
     for (const group of groups) {
@@ -255,7 +270,7 @@ export class MemoryNetwork {
     }
     let link = links.get(to)
     if (link === undefined) {
-      link = { from, to, weather: this.#weather, isCut: false, line: undefined, inFlight: [] }
+      link = { from, to, weather: this.#weather, isCut: false, holds: 0, held: [], line: undefined, inFlight: [] }
       links.set(to, link)
     }
     return link
@@ -343,8 +358,8 @@ export class MemoryNetwork {
   #arrive(batch: Batch): void {
     const { link, from, to, cargo, flush } = batch
     if (!this.#passes(link)) return
-    if (this.#held.size > 0) {
-      const held = this.#held.get(link.to)
+    if (link.holds > 0 || this.#held.size > 0) {
+      const held = link.holds > 0 ? link.held : this.#held.get(link.to)
       if (held !== undefined) {
         if (held.length < heldBatchesMax) held.push(batch)
         return

@@ -100,9 +100,10 @@ function deletedOf(history: KeyHistory): bigint {
   return deleted
 }
 
-/** A blind delete that is in flight or has an unknown outcome may have seen any write. */
+/** A blind delete that is in flight or has an unknown outcome may have seen any write from before its deadline. */
 function mayHaveSeen(event: WriteEvent, history: KeyHistory): bigint {
-  return event.fate === 'acknowledged' ? event.mayHaveSeen : (1n << BigInt(history.events.length)) - 1n
+  if (event.fate === 'acknowledged') return event.mayHaveSeen
+  return (1n << BigInt(history.events.findLastIndex(({ begunMs }) => begunMs <= event.deadlineMs) + 1)) - 1n
 }
 
 function nameOf(event: WriteEvent): string {

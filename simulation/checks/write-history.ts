@@ -21,6 +21,8 @@ export interface WriteEvent {
   /** Required ETag of the key; '' if there had to be no value, undefined if the write was unconditional. */
   readonly etag: string | undefined
   readonly begunMs: number
+  /** No host mints it after this time; Infinity unless its client sets it with each attempt. */
+  deadlineMs: number
   /** Infinity while the client waits for a reply. */
   endedMs: number
   /** Code of the refusal. */
@@ -101,6 +103,7 @@ export class WriteHistory {
       element: details.element ?? '',
       etag: details.etag,
       begunMs: this.#now(),
+      deadlineMs: Number.POSITIVE_INFINITY,
       endedMs: Number.POSITIVE_INFINITY,
       code: undefined,
       fate: 'open',

@@ -10,6 +10,7 @@ import { plainVersions } from '../../model/versions/value-coding.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { elementsOf } from './elements.ts'
 import type { MayBeStale } from '../checks/old-copies.ts'
+import { roundingMsMax } from '../checks/deadline-watch.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import {
   type Action,
@@ -288,6 +289,7 @@ function send(state: ClientState, message: CoordinatorMessage, context: ClientCo
   state.thread = thread
   const to: Ref<CoordinatorMessage> = refTo(addressOf(thread, 'coordinator'))
   context.send(to, message, requestMs)
+  if (message.kind !== 'get' && state.event !== undefined) state.event.deadlineMs = context.now() + requestMs + roundingMsMax
   state.giveUp = context.after(giveUpMs, { kind: 'give-up', request: state.request })
 }
 

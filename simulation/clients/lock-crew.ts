@@ -17,9 +17,11 @@ export interface LockCrewTerms {
   readonly drift?: number
 }
 
-interface LockerArguments extends Pick<LockCrewTerms, 'hosts' | 'threads'> {
+export interface LockerArguments extends Pick<LockCrewTerms, 'hosts' | 'threads'> {
   /** Milliseconds on this client's clock for each true one. */
   readonly rate: number
+  /** Share of its timeout after which a put is given up; default 1. */
+  readonly patienceShare?: number
   /** Called at the start, and whenever a claim is over. */
   readonly onIdle: (locker: Locker) => void
 }
@@ -41,7 +43,7 @@ const rivalHops = 2
 const noReply = fault('timeout', 'there was no reply', { outcome: 'indeterminate' })
 
 /** Gives claims a clock and a connection, through the context of an actor. */
-class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
+export class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
   readonly args: LockerArguments
   readonly #context: LockerContext
   /** What to do when a timer fires or a reply arrives, by id. */
@@ -72,7 +74,7 @@ class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
     const host = hosts[Math.floor(this.random() * hosts.length)]!
     const thread = threadAddressOf(host, `data-${Math.floor(this.random() * this.args.threads)}`)
     const hops = this.random() < rivalShare ? rivalHops : 0
-    this.clock.after(timeoutMs, onReply)
+    this.clock.after(timeoutMs * (request.kind === 'put' ? (this.args.patienceShare ?? 1) : 1), onReply)
     const message = { ...request, options: {}, hops, replyTo: this.#context.replyRef<StoreReply>(this.#id) }
     this.#context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), message, timeoutMs)
   }
@@ -85,7 +87,7 @@ class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
   }
 }
 
-const locker: Behaviour<Locker, LockerMessage, LockerArguments, undefined> = {
+export const locker: Behaviour<Locker, LockerMessage, LockerArguments, undefined> = {
   kind: 'locker',
 
   start(args, context) {

@@ -50,6 +50,8 @@ export interface SimulationOptions extends SaveOptions<Machine> {
   readonly weather?: Partial<LinkWeather>
   /** Whether messages are encoded and decoded; default true. */
   readonly encode?: boolean
+  /** See `WorldOptions`. */
+  readonly creditBytesMax?: number | undefined
   readonly defaults?: Partial<BucketProperties>
   /** Size limit of a key and its value in bytes; default 10,240, as in the product. */
   readonly pairBytesMax?: number
@@ -187,9 +189,9 @@ export class SimulatedCluster {
 
   constructor(options: SimulationOptions) {
     this.#options = options
-    const { seed, weather = {}, encode = true, floors = periodDefaults.floors } = options
+    const { seed, weather = {}, encode = true, creditBytesMax, floors = periodDefaults.floors } = options
     this.#periods = options.periods ?? { ...periodDefaults, floors }
-    this.simulation = new Simulation({ seed, codec: codecRegistry(wireCodecs), encode, weather })
+    this.simulation = new Simulation({ seed, codec: codecRegistry(wireCodecs), encode, creditBytesMax, weather })
     for (let index = 0; index < options.hosts * (options.datacenters ?? 1); index++)
       this.add({ dc: `dc${1 + Math.floor(index / options.hosts)}` })
   }

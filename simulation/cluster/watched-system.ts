@@ -10,6 +10,8 @@ export interface SeenMessage {
   readonly from: Address | undefined
   readonly to: Ref
   readonly message: Message
+  /** The time that its sender has given it; 0: no deadline. */
+  readonly budgetMs: number
   /** Whether it arrived over a link. */
   readonly isArrival: boolean
 }
@@ -31,7 +33,7 @@ export class WatchedSystem<R> extends ActorSystem<R> {
   }
 
   override deliver(envelope: Envelope): void {
-    this.#note(undefined, envelope.to, envelope.message, true)
+    this.#note(undefined, envelope.to, envelope.message, envelope.budgetMs, true)
     super.deliver(envelope)
   }
 
@@ -43,11 +45,11 @@ export class WatchedSystem<R> extends ActorSystem<R> {
     budgetMs: number,
     traceparent: string | undefined
   ): void {
-    this.#note(from?.address, to, message, false)
+    this.#note(from?.address, to, message, budgetMs, false)
     super.tell(from, to, message, lane, budgetMs, traceparent)
   }
 
-  #note(from: Address | undefined, to: Ref, message: Message, isArrival: boolean): void {
+  #note(from: Address | undefined, to: Ref, message: Message, budgetMs: number, isArrival: boolean): void {
     const { trace, onMessage } = this.#watcher
     const atMs = this.clock.now()
     trace.event()
@@ -56,6 +58,6 @@ export class WatchedSystem<R> extends ActorSystem<R> {
     if (from !== undefined) trace.text(from)
     trace.text(to.address)
     trace.number(to.correlation)
-    onMessage?.({ atMs, from, to, message, isArrival })
+    onMessage?.({ atMs, from, to, message, budgetMs, isArrival })
   }
 }

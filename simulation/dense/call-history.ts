@@ -30,7 +30,7 @@ export interface Call {
 
 export interface Write extends Call, Intent {
   readonly event: WriteEvent
-  /** After this time, no attempt takes effect. Infinity while one is in flight, and if one has an unknown outcome. */
+  /** After this time, no attempt mints a version, though one may still spread. Infinity until the call has ended. */
   lastMs: number
   attempts: number
   isDoubtful: boolean
@@ -102,7 +102,7 @@ export class CallHistory {
     write.attempts++
     write.isDoubtful ||= reply === undefined || (reply.kind === 'refused' && reply.fault.outcome !== 'refused')
     if (reply?.kind !== 'written' && isRetried) return
-    if (!write.isDoubtful) write.lastMs = nowMs
+    write.lastMs = write.isDoubtful ? write.event.deadlineMs : nowMs
     if (reply?.kind === 'written') Object.assign(write, { endedMs: nowMs, isStrong: reply.strength === 'strong' })
     this.#events.settle(write.event, reply?.kind === 'written' ? 'acknowledged' : write.isDoubtful ? 'indeterminate' : 'refused')
   }

@@ -5,7 +5,7 @@ import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { DenseScenario } from './dense-scenario.ts'
 import type { DenseCall } from './dense-subject.ts'
 
-export interface DenseClientArguments extends Pick<DenseScenario, 'pauseMs' | 'requestMs' | 'rivalShare'> {
+export interface DenseClientArguments extends Pick<DenseScenario, 'pauseMs' | 'requestMs' | 'patienceMs' | 'rivalShare'> {
   readonly hosts: () => readonly string[]
   /** @returns undefined if the client skips its turn */
   readonly nextCall: () => DenseCall | undefined
@@ -46,7 +46,7 @@ export const denseClient: Behaviour<ClientState, ClientMessage, DenseClientArgum
 }
 
 function begin(state: ClientState, context: ClientContext): void {
-  const { isOver, nextCall, rivalShare, requestMs } = state.args
+  const { isOver, nextCall, rivalShare, requestMs, patienceMs = requestMs + replyMsMax } = state.args
   if (isOver()) return
   const call = nextCall()
   if (call === undefined) return pause(state, context)
@@ -56,7 +56,7 @@ function begin(state: ClientState, context: ClientContext): void {
   const hops = context.random() < rivalShare ? hopsMax : 0
   const request = call.request(context.replyRef<StoreReply>(++state.calls))
   context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), { ...request, hops }, requestMs)
-  state.open = { call, giveUp: context.after(requestMs + replyMsMax, { kind: 'give-up' }) }
+  state.open = { call, giveUp: context.after(patienceMs, { kind: 'give-up' }) }
 }
 
 function end(state: ClientState, reply: StoreReply | undefined, context: ClientContext): void {

@@ -6,10 +6,11 @@ import { gossipDefaults } from '../../actors/ring/system-resources.ts'
 import { hostOf, refTo } from '../../bus/bus.ts'
 import { BrokenInvariant } from '../../model/assertion.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
-import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, type Key, keyOfText, keyText, lockBucket, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { type BranchCounts, countBranches } from '../../model/rare-branches.ts'
 import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { DeadlineWatch } from '../checks/deadline-watch.ts'
 import { finalReader } from '../checks/final-reader.ts'
 import { hintsOnDisk } from '../checks/hint-check.ts'
 import { owedOnDisk } from '../checks/owed-check.ts'
@@ -27,6 +28,7 @@ import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario }
 import { commitMs, type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
 import { messageLine, recordText } from './dense-trace.ts'
 import { LateMessages } from './late-messages.ts'
+import { LongLocks } from './long-locks.ts'
 import { MergeableKeys } from './mergeable-keys.ts'
 import { PlainKeys } from './plain-keys.ts'
 import { VotedKeys } from './voted-keys.ts'
@@ -96,16 +98,17 @@ class DenseRun implements DenseWorld {
   readonly #killDice: DenseWorld['dice']
   #nextKillMs = 0
   #feed: DenseFeed | undefined
+  #locks: LongLocks | undefined
   #loadFromMs = Number.POSITIVE_INFINITY
   #calls = 0
 
   constructor(scenario: DenseScenario, onLine: ((line: string) => void) | undefined) {
-    const { seed, hosts, datacenters, partitions, isCold, encodes, delayMaxMs } = scenario
+    const { seed, hosts, datacenters, partitions, isCold, encodes, creditBytesMax, delayMaxMs } = scenario
     this.scenario = scenario
     this.#restores = scenario.faults.flatMap(fault => (fault.kind === 'restore' ? { ...fault, undone: new Set<Key>() } : []))
     this.say = onLine && (line => onLine(`${(this.cluster.clock.now() / 1000).toFixed(4)} ${line}`))
     this.cluster = new SimulatedCluster({
-      ...{ seed, hosts, datacenters, partitions, isCold, threads: 1, placement: 'teams', encode: encodes },
+      ...{ seed, hosts, datacenters, partitions, isCold, creditBytesMax, threads: 1, placement: 'teams', encode: encodes },
       weather: { delayMinMs: 0.1, delayMaxMs },
       periods: this.#periods,
       gossip: this.#gossip,
@@ -117,7 +120,11 @@ class DenseRun implements DenseWorld {
     this.#injector = new FaultInjector(this.cluster, text => this.say?.(`==== ${text}`))
     this.#late = new LateMessages(this.cluster.simulation, scenario.rules, this.say)
     this.#subject = subjects[scenario.kind](this)
-    this.cluster.simulation.watch(seen => (seen.isArrival ? undefined : this.#saw(seen)))
+    const deadlines = new DeadlineWatch(encodes, (key, text) => this.report('I59', key, text))
+    this.cluster.simulation.watch(seen => {
+      if (!seen.isArrival) this.#saw(seen)
+      deadlines.see(seen)
+    })
   }
 
   play(): DenseOutcome {
@@ -217,7 +224,8 @@ class DenseRun implements DenseWorld {
     else if (message.kind === 'records-pushed') this.#late.happened('repair')
     const line = this.say && messageLine(seen)
     if (line !== undefined) this.say!(line)
-    this.#subject.saw(seen)
+    const isOfLock = this.#locks !== undefined && 'key' in message && String(message.key).startsWith(lockBucket)
+    if (!isOfLock) this.#subject.saw(seen)
   }
 
   /** Starts the hosts, and gives the bucket its properties. */
@@ -249,15 +257,16 @@ class DenseRun implements DenseWorld {
     this.#loadFromMs = fromMs
     this.#late.begin(name => cluster.machines.some(machine => machine.name === name))
     this.#injector.schedule(scenario.faults.map(fault => ({ ...fault, atMs: fromMs + fault.atMs })))
-    const { pauseMs, requestMs, rivalShare, loadMs } = scenario
+    const { pauseMs, requestMs, patienceMs, rivalShare, loadMs } = scenario
     const isOver = (): boolean => clock.now() - fromMs >= loadMs
     for (let number = 1; number <= scenario.clients; number++) {
       const name = `c${number}`
       const [hosts, nextCall] = [() => this.#hostsFor(name), () => this.#nextCall(name, clock.now() - fromMs)]
-      const args: DenseClientArguments = { pauseMs, requestMs, rivalShare, hosts, nextCall, isOver }
+      const args: DenseClientArguments = { pauseMs, requestMs, patienceMs, rivalShare, hosts, nextCall, isOver }
       simulation.host(name).thread('client', { tree: treeOf(denseClient, args) })
     }
     this.#subject.begin?.()
+    if (scenario.hasLocks === true) this.#locks = new LongLocks(this, () => this.#hostsFor('c0'), isOver)
     const dice = cluster.random.fork('busy stores')
     while (clock.now() < fromMs + loadMs) {
       for (const { disk } of cluster.machines) {
@@ -304,6 +313,7 @@ class DenseRun implements DenseWorld {
     const views = this.#stableRings()?.map(({ view }) => view)
     if (views === undefined) return ['I16', undefined, 'the hosts do not agree on a ring in which all are up']
     if (this.#subject.isBusy === true) return ['I34', undefined, 'a clear does not end']
+    if (this.#locks?.isBusy === true) return ['it comes to rest', undefined, 'the release of a lock does not end']
     const [differing] = disagreements(cluster, views, views[0]!.replicas)
     if (differing !== undefined) return ['I9', differing.key, differing.text]
     const keeper = cluster.present.find(({ name }) => hintsOnDisk(cluster, name) + owedOnDisk(cluster, name) > 0)
@@ -318,7 +328,7 @@ class DenseRun implements DenseWorld {
 
   #readAll(): void {
     const { simulation, clock } = this.cluster
-    const [keys, finals, readMs] = [[...this.#keys], new Map<Key, string[]>(), clock.now()]
+    const [keys, finals, readMs] = [[...this.#keys, ...(this.#locks?.released ?? [])], new Map<Key, string[]>(), clock.now()]
     simulation
       .host('reader')
       .thread('client', { tree: treeOf(finalReader, { hosts: this.#hostsFor('c0'), keys, level: 'all', finals }) })
@@ -326,8 +336,9 @@ class DenseRun implements DenseWorld {
     for (const key of keys) {
       const values = finals.get(key)
       if (values === undefined) this.report('I5', key, `${keyText(key)} cannot be read after healing`)
-      else this.#subject.check(key, values, readMs)
+      else if (this.#keys.has(key)) this.#subject.check(key, values, readMs)
+      else this.#locks!.check(key, values)
     }
-    this.#feed?.check(finals)
+    this.#feed?.check(new Map([...finals].filter(([key]) => this.#keys.has(key))))
   }
 }

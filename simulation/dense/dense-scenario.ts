@@ -1,6 +1,7 @@
 import type { Periods } from '../../actors/ring/periods.ts'
 import { type Random, SeededRandom } from '../../runtime/random.ts'
 import type { PlannedFault } from '../faults/fault-plan.ts'
+import { drawHoldUps, lockerName } from './hold-ups.ts'
 import { drawLateRules, type LateRule } from './late-messages.ts'
 
 /** The kinds of bucket that dense runs try. */
@@ -49,11 +50,17 @@ export interface DenseScenario extends DenseSeed {
   readonly delayMaxMs: number
   readonly isCold: boolean
   readonly encodes: boolean
+  /** If set, so little may be in flight to a thread that messages wait for credit. */
+  readonly creditBytesMax?: number | undefined
+  /** Whether a further client takes and releases long locks. */
+  readonly hasLocks?: boolean
   readonly loadMs: number
   readonly clients: number
   /** Mean pause of a client between two calls. */
   readonly pauseMs: number
   readonly requestMs: number
+  /** If set, a client gives a call up after this time, and goes on although its request may still act. */
+  readonly patienceMs?: number | undefined
   /** Share of the requests that a host decides although it is not the key's first owner. */
   readonly rivalShare: number
   /** Number of keys in use at a time, and how long each is. Whatever a key is left with stays to be checked. */
@@ -127,7 +134,24 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     purgeKillShare: oneOf(random.fork('purge kills'), hasWrongClocks ? [0, 0.3, 1] : [0])
   }
   const patience = random.fork('patience')
-  return isVoted && shape === 'three' && patience.next() < 0.15 ? { ...scenario, ...drawPatientRivals(patience) } : scenario
+  if (isVoted && shape === 'three' && patience.next() < 0.15) return { ...scenario, ...drawPatientRivals(patience) }
+  const lateness = random.fork('late requests')
+  return lateness.next() < 0.2 ? { ...scenario, ...drawLateRequests(lateness, scenario, names) } : scenario
+}
+
+/** Requests that are held up on their way. Only encoded messages wait for credit, and have their age worked out from frames. */
+function drawLateRequests(dice: Random, scenario: DenseScenario, hosts: readonly string[]): Partial<DenseScenario> {
+  const encodes = dice.next() < 0.7
+  const hasLocks = scenario.kind === 'consistent' && dice.next() < 0.6
+  const clients = [...Array.from({ length: scenario.clients }, (_, at) => `c${at + 1}`), ...(hasLocks ? [lockerName] : [])]
+  return {
+    encodes,
+    hasLocks,
+    creditBytesMax: encodes ? oneOf(dice, [undefined, 512, 2_048]) : undefined,
+    // Many more unknown outcomes would allow too many orders to check that a history is linearizable.
+    patienceMs: scenario.kind === 'consistent' ? undefined : oneOf(dice, [undefined, scenario.requestMs / 4]),
+    faults: [...scenario.faults, ...drawHoldUps(dice, hosts, clients, scenario)]
+  }
 }
 
 /** Requests that outlast a delete and its purge. Nothing else is late, since that would hold up the purge. */

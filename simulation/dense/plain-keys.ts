@@ -1,3 +1,4 @@
+import { restampsMax } from '../../actors/coordinator/writes/put-rules.ts'
 import type { Write as VnodeWrite } from '../../actors/vnode/vnode-protocol.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
@@ -129,8 +130,14 @@ export class PlainKeys extends UnvotedKeys {
   mayHaveEnded(value: Write, writes: readonly Write[]): boolean {
     const { history } = this
     const nowMs = this.world.cluster.clock.now()
+    // Each mint may carry the key's stamps a millisecond further ahead of the clocks.
+    const aheadMs = this.slackMs + writes.length * (restampsMax + 2)
     const mayWin = (write: Write): boolean =>
-      write !== value && write.kind !== 'touch' && write.event.fate !== 'refused' && !history.follows(value, write)
+      write !== value &&
+      write.kind !== 'touch' &&
+      write.event.fate !== 'refused' &&
+      !history.follows(value, write) &&
+      !(write.isDoubtful && write.lastMs + aheadMs < value.begunMs)
     if (this.#lastWins && writes.some(mayWin)) return true
     const touches = writes.filter(({ kind, lastMs }) => kind === 'touch' && lastMs >= value.begunMs)
     // A read or a create may miss a touch, so the check of the disks looks at renewals.

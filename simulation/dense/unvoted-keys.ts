@@ -7,6 +7,7 @@ import { holdsLog } from '../../model/mergeable/entry.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import type { Sibling, Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import { roundingMsMax } from '../checks/deadline-watch.ts'
 import { plainPut } from '../clients/plain-put.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
@@ -31,7 +32,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   /** Whether brief values last until the eraser's next second, since it takes them only then. */
   readonly #endsWithSeconds: boolean
   /** How far two clocks may be apart, and the millisecond to which hosts round. */
-  readonly #slackMs: number
+  protected readonly slackMs: number
   /** Share of the calls with which a key begins to rest. */
   readonly #restShare: number
   /** Share of the turns in which a resting key is read. A read repairs what background work would otherwise meet. */
@@ -60,7 +61,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
     ])
     this.#endsWithSeconds = dice.fork('seconds').next() < 0.5
     const offsetsMs = scenario.faults.flatMap(fault => (fault.kind === 'skew' ? fault.offsetMs : []))
-    this.#slackMs = 1 + Math.max(0, ...offsetsMs) - Math.min(0, ...offsetsMs)
+    this.slackMs = 1 + Math.max(0, ...offsetsMs) - Math.min(0, ...offsetsMs)
   }
 
   abstract call(client: string, key: Key): DenseCall | undefined
@@ -140,7 +141,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
 
   /** The earliest time at which a host may take the write's time to live for over. */
   protected expiryMsOf({ ttlMs, begunMs, event }: Write): number {
-    return ttlMs === 0 || event.fate === 'refused' ? Number.POSITIVE_INFINITY : begunMs + ttlMs - this.#slackMs
+    return ttlMs === 0 || event.fate === 'refused' ? Number.POSITIVE_INFINITY : begunMs + ttlMs - this.slackMs
   }
 
   /** @param onRecord gets what the read has returned */
@@ -168,6 +169,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   protected attempt(client: string, write: Write, fields: WriteFields, ended: DenseCall['ended']): DenseCall {
     const { key, id } = write.event
     const { value = '', isDelete = false, ...more } = fields
+    write.event.deadlineMs = this.world.cluster.clock.now() + this.world.scenario.requestMs + roundingMsMax
     return {
       request: replyTo =>
         isDelete

@@ -101,7 +101,7 @@ export class FaultInjector {
       case 'rerouting':
         return this.#weather(fault.from, fault.to, { [fault.kind]: fault.amount })
       case 'cut':
-        return this.#cut([[fault.from, fault.to]])
+        return fault.holds === true ? this.#hold(fault.from, fault.to) : this.#cut([[fault.from, fault.to]])
       case 'partition':
       case 'dc-cut':
         return this.#cut(linksBetween(fault.groups, fault.isOneWay))
@@ -241,6 +241,11 @@ export class FaultInjector {
       },
       end: () => network.setLinkWeather(from, to, before)
     }
+  }
+
+  #hold(from: string, to: string): { begin(): void; end(): void } {
+    let release: () => void
+    return { begin: () => (release = this.#cluster.network.hold(from, to)), end: () => release() }
   }
 
   #cut(links: readonly (readonly [string, string])[]): { begin(): void; end(): void } {

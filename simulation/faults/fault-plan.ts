@@ -43,8 +43,8 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
       readonly to: string
       readonly amount: number
     }
-  /** No message passes in one direction. */
-  | { readonly kind: 'cut'; readonly from: string; readonly to: string }
+  /** No message passes in one direction. `holds`: they arrive afterwards, instead of being lost. */
+  | { readonly kind: 'cut'; readonly from: string; readonly to: string; readonly holds?: boolean }
   /** No message passes between groups. `isOneWay`: only from the first group to the others. */
   | { readonly kind: 'partition'; readonly groups: readonly (readonly string[])[]; readonly isOneWay: boolean }
   /** No message passes between datacenters. Links within each one work. */
