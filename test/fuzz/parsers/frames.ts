@@ -157,7 +157,7 @@ function frameOf(draw: Draw, sender: ThreadAddress, next: () => Envelope): Buffe
   const flags = draw.pick([0, 0, hasNote, hasNote | isAsking, isPiece])
   for (const byte of [magic, version, flags]) writer.u8(byte)
   writer.token(sender, 0)
-  if ((flags & hasNote) !== 0) writeNote(writer.buffer, reserveNote(writer), undefined)
+  if ((flags & hasNote) !== 0) writeNote(writer.buffer, reserveNote(writer), undefined, 0)
   for (let left = 1 + draw.below(3); left > 0; left--) {
     const envelope = next()
     const codec = envelope.message.kind === 'drawn' ? drawnFields(draw) : hostCodec
