@@ -252,6 +252,11 @@ export const limits = Object.freeze({
    * waits for a doubtful attempt takes longer. Lower: on a distant link, that wait may end too early.
    */
   lateMarginMs: 250,
+  /**
+   * How long a host may work on a step of a restore, or on the checks before a change of properties. Higher: after a host's failure,
+   * a restore ends later. Lower: slow steps fail.
+   */
+  adminStepMsMax: 30_000,
   /** Highest rate limit that a bucket or a client can be given, in requests a second. */
   requestsPerSecondMax: 10_000_000,
   /** The same for bytes per second, requests in flight, and open feeds. */

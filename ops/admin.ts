@@ -123,7 +123,7 @@ export class Admin {
     this.clears = new ClearAdmin(
       options.core,
       describe,
-      bucket => this.buckets.removeProperties(bucket),
+      (bucket, version) => this.buckets.removeProperties(bucket, version),
       () => (this.#sizes = undefined),
       (bucket, cursor) => this.jobs.dropPointers(bucket, cursor)
     )

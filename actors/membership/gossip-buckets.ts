@@ -60,11 +60,12 @@ export function saveLockHome(state: GossipState, home: string, context: GossipCo
 
 /** @returns why nothing was changed */
 function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>, context: GossipContext): Fault | undefined {
-  const { bucket } = message
+  const { bucket, dropsVersion } = message
   // Without the cluster's N and its table, a change of n would go unnoticed, and reads would miss the former owners.
   const cluster = state.cluster ?? state.run.held
   if (cluster === undefined) return notLetIn
   const known = entryOf(state.table, bucket)
+  if (dropsVersion !== undefined && dropsVersion !== known?.version) return undefined
   // A consistent bucket has the n of the cluster, whatever it had before.
   const cleared =
     message.properties.type === 'consistent' && message.cleared !== 'all'
@@ -84,11 +85,14 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
   const version = Math.max((known?.version ?? 0) + 1, Math.floor(context.wallMs()))
   // A reset removes only the properties that this host knows, and leaves those whose change it has missed.
   const removed = cleared === 'all' ? Object.keys(known?.properties ?? {}) : (cleared ?? [])
+  // A drop may have completed at another host, and the name be in use again. So its removals lose to every change that this host
+  // has missed. The entry's own version still follows the clock, which tells a restore when the bucket was dropped.
+  const changedIn = dropsVersion === undefined ? version : dropsVersion + 1
   const entry: BucketEntry = {
     version,
     writer: context.host,
     properties,
-    changed: changesAfter(known, [...removed, ...Object.keys(message.properties)], version),
+    changed: changesAfter(known, [...removed, ...Object.keys(message.properties)], changedIn),
     ...(hasEras(state, known, properties, context) && { hasEras: true }),
     ...(properties.type === 'consistent' && (message.isUnconfirmed ?? known?.isUnconfirmed) && { isUnconfirmed: true }),
     ...(isRemoval ? { removal: lastRemovalOf(state.table) + 1 } : {}),

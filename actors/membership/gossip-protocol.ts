@@ -195,6 +195,8 @@ export type GossipMessage =
       readonly bucket: string
       readonly properties: Partial<BucketProperties>
       readonly cleared?: readonly (keyof BucketProperties)[] | 'all'
+      /** For a drop: the version of the properties that it removes. If the bucket has another one, nothing changes. */
+      readonly dropsVersion?: number
       /** See `BucketEntry`. Default: as before. */
       readonly isUnconfirmed?: boolean
       readonly replyTo: Ref<BucketReply>

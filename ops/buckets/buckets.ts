@@ -9,6 +9,7 @@ import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
 import {
@@ -107,6 +108,7 @@ export class BucketAdmin {
    */
   async set(bucket: string, input: unknown, ignoresRoom = false): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
+    const begunMs = this.#core.now()
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
     const change = bucketChangeOf(withoutProgress(input), before, defaults)
@@ -135,6 +137,7 @@ export class BucketAdmin {
     if (all.n !== before.n) await this.#checkResize(bucket, all.n, ignoresRoom)
     const becomesConsistent = properties.type === 'consistent' && before.type !== 'consistent'
     const home = becomesConsistent ? { home: view.hosts[0]!.dc } : {}
+    this.#checkInTime(begunMs)
     await this.#change({
       kind: 'set-bucket',
       bucket,
@@ -265,19 +268,21 @@ export class BucketAdmin {
    */
   async reset(bucket: string, ignoresRoom = false): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
+    const begunMs = this.#core.now()
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
     const misfit = misfitOf({ properties: {}, cleared: ['type'] }, before, view)
     if (misfit !== undefined) throw errorOf(misfit)
     if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
     if (before.n !== defaults.n) await this.#checkResize(bucket, defaults.n, ignoresRoom)
-    await this.removeProperties(bucket)
+    this.#checkInTime(begunMs)
+    await this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
     return this.#shownAfter(bucket, view)
   }
 
-  /** As `reset`, without its checks: for a bucket whose keys were deleted. */
-  removeProperties(bucket: string): Promise<void> {
-    return this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
+  /** As `reset`, without its checks: for a bucket whose keys were deleted while its properties had this version. */
+  removeProperties(bucket: string, dropsVersion: number): Promise<void> {
+    return this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all', dropsVersion })
   }
 
   /** @throws {StoreError} the bucket cannot change its type */
@@ -286,6 +291,15 @@ export class BucketAdmin {
       throw badRequest('some hosts run a release that has no bucket types: upgrade all hosts first')
     if (await this.#hasKeys(bucket))
       throw badRequest(`the bucket ${bucket} has keys of type ${type}: delete them first, or use another bucket`)
+  }
+
+  /** If this host stood still during the checks, the caller may have made the change elsewhere, and further ones since. */
+  #checkInTime(begunMs: number): void {
+    const limit = limits.adminStepMsMax
+    if (this.#core.now() - begunMs < limit) return
+    throw errorOf(
+      fault('timeout', `the checks before the change took over ${limit} ms: try again`, { limit, outcome: 'refused' })
+    )
   }
 
   async #change(message: WithoutReplyTo<Extract<GossipMessage, { kind: 'set-bucket' }>>): Promise<void> {

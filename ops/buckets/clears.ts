@@ -41,14 +41,14 @@ const abandoned = fault('unavailable', 'the connection was closed, so keys may b
 export class ClearAdmin {
   readonly #core: StoreCore
   readonly #describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>
-  readonly #removeProperties: (bucket: string) => Promise<void>
+  readonly #removeProperties: (bucket: string, version: number) => Promise<void>
   readonly #forgetSizes: () => void
   readonly #dropPointers: (bucket: string, cursor: string) => Promise<string | undefined>
 
   constructor(
     core: StoreCore,
     describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>,
-    removeProperties: (bucket: string) => Promise<void>,
+    removeProperties: (bucket: string, version: number) => Promise<void>,
     forgetSizes: () => void,
     dropPointers: (bucket: string, cursor: string) => Promise<string | undefined>
   ) {
@@ -76,7 +76,7 @@ export class ClearAdmin {
       const mayBeKnown = !isDrop && progress.starts > 0 && progress.failures === 0
       const step = valid(clearStep(progress, { keys, isDrop }, await this.#describe(mayBeKnown)))
       if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
-      if (step.removesProperties === true) await this.#removeProperties(bucket)
+      if (step.removesProperties === true) await this.#removeProperties(bucket, progress.version)
       const replies = step.orders.map(({ to, order }) =>
         this.#core.ask<ClearReply>(to as Ref<never>, order, clearStepMsMax).catch(faultOf)
       )

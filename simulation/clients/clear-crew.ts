@@ -70,7 +70,13 @@ export function* clearing(keys: Key, isDrop: boolean, host: () => string): Scrip
     const step = clearStep(progress, { keys, isDrop }, described as RingKeeperReply)
     if (isFault(step)) return step.detail
     if (step.removesProperties === true) {
-      const removal = { kind: 'set-bucket', bucket: bucketOf(keys), properties: {}, cleared: 'all' }
+      const removal = {
+        kind: 'set-bucket',
+        bucket: bucketOf(keys),
+        properties: {},
+        cleared: 'all',
+        dropsVersion: progress.version
+      }
       const [reply] = yield [[addressOf(system, 'gossip-agent'), replyTo => ({ ...removal, replyTo })]]
       if (reply?.kind !== 'bucket-set') return silent.detail
     }
