@@ -68,6 +68,10 @@ export class RateLimited extends StoreError {}
 export class InternalError extends StoreError {}
 export class Overloaded extends StoreError {}
 export class Unavailable extends StoreError {}
+/** @internal The connection ended before the reply to an admin request, which a host may still carry out. */
+export class ConnectionLost extends Unavailable {
+  override name = 'Unavailable'
+}
 export class QuorumUnavailable extends StoreError {}
 export class Timeout extends StoreError {}
 export class StorageFull extends StoreError {}

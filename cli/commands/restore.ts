@@ -180,7 +180,9 @@ async function restore(
   signal: AbortSignal
 ): Promise<RestoreRun> {
   const isDry = flags.dryRun === true
-  const run = new RestoreRun(requests, directory, terminal.clock, optionsOf(flags), refusal => {
+  const onWait = (ms: number): void =>
+    warn(`a request got no answer: waiting ${Math.ceil(ms / 1_000)} s, until no host can carry it out`)
+  const run = new RestoreRun(requests, directory, terminal.clock, { ...optionsOf(flags), onWait }, refusal => {
     const refusals = figures[refusal.outcome]
     if (refusals <= refusalsShown) progress.say(refusalText(refusal, flags.json === true, isDry))
     else if (refusals === refusalsShown + 1) progress.say('… and more, which are only counted')

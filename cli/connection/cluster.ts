@@ -7,6 +7,7 @@ import type { ChangesOptions, StoreChange } from '../../api/client/feeds/change-
 import type { WatchGap } from '../../api/client/watches/watch.ts'
 import type { JobHandlers, WorkOptions } from '../../api/jobs/job-options.ts'
 import type { KeyFileKind } from '../../bus/nats/nats-keys.ts'
+import type { OnSent } from '../../ops/backup/cut-requests.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
 /** How to reach a cluster. */
@@ -61,7 +62,7 @@ export interface Cluster {
    * Sends a request to `<cluster>.admin.<name>`, or to the next host if one is silent: see `HostRequests`.
    * @returns the JSON of the reply
    */
-  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, onSent?: OnSent): Promise<unknown>
   close(): Promise<void>
 }
 

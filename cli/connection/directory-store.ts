@@ -35,7 +35,12 @@ export interface DirectoryFlags {
 /** The embedded store in a directory, as the commands see a cluster. */
 export async function clusterIn(path: string, terminal: Terminal, flags: DirectoryFlags): Promise<Cluster> {
   const { ports, client } = await openDirectory(path, terminal, flags)
-  return new StoreCluster({ silent: [], store: async () => new Store(ports, client), admin: ports.admin, close: ports.close })
+  return new StoreCluster({
+    silent: [],
+    store: async () => new Store(ports, client),
+    admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs),
+    close: ports.close
+  })
 }
 
 /**

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import type { Members } from '../../api/request-members.ts'
+import type { OnSent } from '../../ops/backup/cut-requests.ts'
 import type { HostSearch, HostContact } from './host-search.ts'
 
 /**
@@ -37,14 +38,16 @@ export class HostRequests {
   }
 
   /** @returns the JSON of the reply @throws {StoreError} */
-  async ask(name: string, request: Members, timeoutMs: number): Promise<unknown> {
+  async ask(name: string, request: Members, timeoutMs: number, onSent?: OnSent): Promise<unknown> {
     // Loaded here, since commands that only read and write keys do not need the table.
     const { mayRepeat } = await import('../../ops/operations.ts')
-    return mayRepeat(name, request) ? this.#askInTurn(name, request, timeoutMs) : this.#askOnce(name, request, timeoutMs)
+    return mayRepeat(name, request)
+      ? this.#askInTurn(name, request, timeoutMs, onSent)
+      : this.#askOnce(name, request, timeoutMs, onSent)
   }
 
   /** The first answer counts, even if it comes late, after the next host was asked. */
-  async #askInTurn(name: string, request: Members, timeoutMs: number): Promise<unknown> {
+  async #askInTurn(name: string, request: Members, timeoutMs: number, onSent?: OnSent): Promise<unknown> {
     const tried = new Set<HostContact>()
     const inFlight = new Set<Promise<Answered>>()
     let pauseMs = Math.max(pauseMsMin, timeoutMs * pauseShare)
@@ -53,7 +56,7 @@ export class HostRequests {
       const isLast = attempts >= attemptsMax
       if (!isLast) {
         const host = await this.#next(tried)
-        inFlight.add(this.#send(host, name, request, timeoutMs).then(outcome => ({ from: host, outcome })))
+        inFlight.add(this.#send(host, name, request, timeoutMs, onSent).then(outcome => ({ from: host, outcome })))
         attempts++
       }
       const answers = [...inFlight].map(async each => ({ each, ...(await each) }))
@@ -91,7 +94,7 @@ export class HostRequests {
   }
 
   /** Sends the request to a single host that was up a moment ago. */
-  async #askOnce(name: string, request: Members, timeoutMs: number): Promise<unknown> {
+  async #askOnce(name: string, request: Members, timeoutMs: number, onSent?: OnSent): Promise<unknown> {
     const tried = new Set<HostContact>()
     for (;;) {
       const host = await this.#search.another(tried)
@@ -101,7 +104,7 @@ export class HostRequests {
         this.#search.fellSilent(host)
         continue
       }
-      const sent = this.#send(host, name, request, timeoutMs)
+      const sent = this.#send(host, name, request, timeoutMs, onSent)
       const outcome = await Promise.race([sent, this.#silenceOf(host, sent)])
       if (outcome !== 'silent' && 'reply' in outcome) return outcome.reply
       if (outcome !== 'silent' && outcome.error.code !== 'timeout') throw outcome.error
@@ -110,9 +113,11 @@ export class HostRequests {
     }
   }
 
-  async #send(host: HostContact, name: string, request: Members, timeoutMs: number): Promise<Outcome> {
+  async #send(host: HostContact, name: string, request: Members, timeoutMs: number, onSent?: OnSent): Promise<Outcome> {
     try {
-      const reply = await host.connection.admin(name, request, timeoutMs)
+      const sent = host.connection.admin(name, request, timeoutMs)
+      onSent?.(sent)
+      const reply = await sent
       host.heardMs = performance.now()
       return { reply }
     } catch (error) {

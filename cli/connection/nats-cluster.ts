@@ -40,7 +40,7 @@ export async function connectCluster({ onSilent = () => {}, ...options }: Cluste
   return new StoreCluster({
     silent: search.silent,
     store: () => connectWith({ ...settings, servers: search.contacts.map(({ server }) => server) }),
-    admin: (name, request, timeoutMs) => requests.ask(name, request, timeoutMs),
+    admin: (name, request, timeoutMs, onSent) => requests.ask(name, request, timeoutMs, onSent),
     close: () => search.close()
   })
 }

@@ -9,6 +9,7 @@ import type { ReadOptions, Ttl, WriteOptions } from '../../api/client/operation-
 import type { Store } from '../../api/client/store.ts'
 import type { WatchGap } from '../../api/client/watches/watch.ts'
 import type { JobHandlers, WorkOptions } from '../../api/jobs/job-options.ts'
+import type { OnSent } from '../../ops/backup/cut-requests.ts'
 import { until } from '../interruption.ts'
 import { bytesOfKey } from '../text/pair-text.ts'
 import type { SilentHost } from '../text/silent-host.ts'
@@ -118,8 +119,8 @@ export class StoreCluster implements Cluster {
     await (await this.#store).withJobs(bucket).work(handlers, options)
   }
 
-  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-    return this.#access.admin(name, request, timeoutMs)
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, onSent?: OnSent): Promise<unknown> {
+    return this.#access.admin(name, request, timeoutMs, onSent)
   }
 
   async close(): Promise<void> {

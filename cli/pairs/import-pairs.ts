@@ -1,8 +1,10 @@
 import type { StoreError } from '../../api/client/errors.ts'
 import { isTemporary, type Fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
+import { LateChanges } from '../../ops/late-changes.ts'
 import { keyRetries, RatePace, withRetries } from '../../ops/retries.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
-import type { Cluster, RequestOptions } from '../connection/cluster.ts'
+import type { Cluster, NewPair, RequestOptions } from '../connection/cluster.ts'
 import { until } from '../interruption.ts'
 import { base64Of, keyText } from '../text/pair-text.ts'
 import { faultOf, faultSentence } from '../text/sentence.ts'
@@ -45,6 +47,8 @@ export interface Refusal {
 
 /** The share of new keys is averaged over roughly this many keys. */
 const newKeysMemory = 32
+/** If this many keys have writes that may still arrive, all lines wait. */
+const doubtfulKeysMax = 100_000
 
 /** One import, with counts that can be read while it runs. */
 export class PairImport {
@@ -65,6 +69,9 @@ export class PairImport {
    * concurrent otherwise.
    */
   readonly #inFlight = new Map<string, Promise<void>>()
+  readonly #late: LateChanges
+  /** Keys with a write that may still arrive. A further line for one of them waits, since that write could undo it. */
+  readonly #doubtful = new Set<string>()
 
   constructor(cluster: Cluster, options: ImportOptions, clock: Clock, onRefusal: (refusal: Refusal) => void) {
     this.#cluster = cluster
@@ -72,11 +79,13 @@ export class PairImport {
     this.#clock = clock
     this.#onRefusal = onRefusal
     this.#pace = new RatePace(clock)
+    this.#late = new LateChanges(clock)
     this.#reading = { timeoutMs: options.request.timeoutMs }
   }
 
   /**
-   * Resolves or rejects once everything that was read is stored or refused. Rejects with the error of `items`, if there is one.
+   * Resolves or rejects once everything that was read is stored or refused, and no write can arrive late. Rejects with the error
+   * of `items`, if there is one.
    * @param stop when it aborts, nothing more is read, and writes in flight complete
    */
   async run(items: AsyncIterable<ImportItem>, stop: AbortSignal): Promise<void> {
@@ -92,11 +101,12 @@ export class PairImport {
       }
     } finally {
       await inFlight.drained()
+      await this.#late.outlast(stop)
     }
   }
 
   async #inTurn(pair: PairLine, line: number | undefined, stop: AbortSignal): Promise<void> {
-    const name = `${pair.bucket} ${base64Of(pair.key)}`
+    const name = nameOf(pair)
     const before = this.#inFlight.get(name)
     const own = before === undefined ? this.#store(pair, line, stop) : before.then(() => this.#store(pair, line, stop))
     this.#inFlight.set(name, own)
@@ -108,6 +118,10 @@ export class PairImport {
   }
 
   async #store(pair: PairLine, line: number | undefined, stop: AbortSignal): Promise<void> {
+    if (this.#doubtful.size > 0) {
+      if (!this.#late.areExpected) this.#doubtful.clear()
+      else if (this.#doubtful.size >= doubtfulKeysMax || this.#doubtful.has(nameOf(pair))) await this.#late.outlast(stop)
+    }
     let isIndeterminate = false
     const terms = keyRetries(stop)
     const mayRetry = (error: StoreError): boolean => {
@@ -162,9 +176,18 @@ export class PairImport {
   async #put(pair: PairLine, context: string | undefined, create: boolean): Promise<void> {
     for (const [at, { value, contentType, ttl = this.#options.ttl }] of [...(pair.older ?? []), pair].entries()) {
       const terms = at === 0 ? { context, create } : { context: undefined, create: false }
-      await this.#pace.run(() =>
-        this.#cluster.put(pair.bucket, pair.key, { value, contentType, ttl, ...terms }, this.#options.request)
-      )
+      await this.#pace.run(() => this.#send(pair, { value, contentType, ttl, ...terms }))
+    }
+  }
+
+  async #send(pair: PairLine, written: NewPair): Promise<void> {
+    const { request } = this.#options
+    const begunMs = this.#clock.now()
+    try {
+      await this.#cluster.put(pair.bucket, pair.key, written, request)
+    } catch (error) {
+      if (this.#late.failed(error, begunMs, request.timeoutMs ?? limits.requestTimeoutMsDefault)) this.#doubtful.add(nameOf(pair))
+      throw error
     }
   }
 
@@ -184,4 +207,8 @@ export class PairImport {
     this.counts.refused += 1
     this.#onRefusal(refusal)
   }
+}
+
+function nameOf({ bucket, key }: PairLine): string {
+  return `${bucket} ${base64Of(key)}`
 }

@@ -38,7 +38,8 @@ async function backUp(ports: StorePorts, closing: AbortSignal, path: string, opt
   const listeners = [closing, signal].map(each => each && onAbort(each, () => stop.abort()))
   const notes: string[] = []
   const directory = new BackupDirectory(resolve(path))
-  const run = new BackupRun(new CutRequests(ports), directory, ports.clock, terms, line => notes.push(line))
+  const requests = new CutRequests({ admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs) })
+  const run = new BackupRun(requests, directory, ports.clock, terms, line => notes.push(line))
   try {
     const cut = await run.run(stop.signal)
     await run.report(cut)

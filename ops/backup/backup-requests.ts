@@ -46,6 +46,7 @@ import {
 import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
 import { type CutHistory, doubtsEverywhere, type RestoreRecord } from './restore-outcome.ts'
 import { RestoreRoom } from './restore-room.ts'
+import { inStep, type StepCore } from './restore-step.ts'
 
 const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
@@ -172,11 +173,15 @@ export class BackupAdmin {
     const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
     const bucket = textOf(request, 'bucket')
     if (bucket !== undefined) valid(bucketFault(bucket))
-    await openRestore(this.#core, await this.#described(partitions), { id, bucket }, partitions)
+    await inStep(this.#core, async core => openRestore(core, await this.#described(partitions), { id, bucket }, partitions))
     return {}
   }
 
-  async restoreRecords(request: Members, isMirror: boolean) {
+  restoreRecords(request: Members, isMirror: boolean) {
+    return inStep(this.#core, core => this.#restoreRecords(core, request, isMirror))
+  }
+
+  async #restoreRecords(core: StepCore, request: Members, isMirror: boolean) {
     const { ended_ms: endedMs } = request
     const records: RestoreRecord[] = []
     for (const [key, sent] of pairsOf(request)) records.push(recordOf(key, await receiveRecord(sent, place => this.#take(place))))
@@ -192,8 +197,7 @@ export class BackupAdmin {
       endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }
     const described = await this.#describe()
-    const restore = (some: readonly RestoreRecord[], isDry: boolean) =>
-      restoreRecords(this.#core, described, some, { ...terms, isDry })
+    const restore = (some: readonly RestoreRecord[], isDry: boolean) => restoreRecords(core, described, some, { ...terms, isDry })
     const outcomes = await (terms.isDry ? restore(records, true) : this.#room.restore(described.view, records, restore))
     return {
       outcomes: outcomes.map(({ outcome, why, mayRetry, refusal }) =>

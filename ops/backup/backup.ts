@@ -181,7 +181,7 @@ export function hostNamed(view: RingView, name: string): HostView {
 
 /** @throws {StoreError} the vnode did not answer, or refused */
 export function askVnode(
-  core: StoreCore,
+  core: Pick<StoreCore, 'ask'>,
   host: HostView,
   partition: number,
   message: WithoutReplyTo<VnodeMessage>,
@@ -192,7 +192,7 @@ export function askVnode(
 
 /** Undefined if the host is down, did not answer, or refused the request. */
 export async function tryVnode(
-  core: StoreCore,
+  core: Pick<StoreCore, 'ask'>,
   host: HostView,
   partition: number,
   message: WithoutReplyTo<VnodeMessage>,

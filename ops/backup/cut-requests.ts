@@ -7,6 +7,7 @@ import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { KnownRange } from '../../model/repair/known-ranges.ts'
 import type { JobBucketNamed, JobsRepaired } from '../jobs/job-words.ts'
+import type { LateChanges } from '../late-changes.ts'
 import { shaped } from '../reply-shape.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -22,6 +23,7 @@ import {
   type RestoreRefusal,
   type RestoreTerms
 } from './restore-outcome.ts'
+import { keyRequestMs } from './restore-step.ts'
 
 const requestMs = 30_000
 
@@ -62,17 +64,35 @@ export interface PageWanted {
 /** Repeats a request while its errors may be temporary, up to a limit. */
 export type Retried = <T>(ask: () => Promise<T>) => Promise<T>
 
+/** Gets the reply of each host that is asked, also if the request goes on without it. */
+export type OnSent = (reply: Promise<unknown>) => void
+
 /** A cluster that accepts admin requests. @returns the JSON of the reply */
 export interface Administered {
-  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, onSent?: OnSent): Promise<unknown>
 }
 
 /** The admin requests that backup and restore use. All reject with a `StoreError`. */
 export class CutRequests {
   readonly #cluster: Administered
+  readonly #late: LateChanges | undefined
 
-  constructor(cluster: Administered) {
+  constructor(cluster: Administered, late?: LateChanges) {
     this.#cluster = cluster
+    this.#late = late
+  }
+
+  /** The same requests, which tell `late` of each change that may still be carried out. */
+  followedBy(late: LateChanges): CutRequests {
+    return new CutRequests(this.#cluster, late)
+  }
+
+  #change(name: string, request: Readonly<Record<string, unknown>>): Promise<unknown> {
+    const late = request['dry'] === true ? undefined : this.#late
+    const follow: OnSent = reply => late?.follow(reply, requestMs, limits.adminStepMsMax)
+    const reply = this.#cluster.admin(name, request, requestMs, follow)
+    follow(reply)
+    return reply
   }
 
   async begin(): Promise<CutBegun> {
@@ -138,7 +158,7 @@ export class CutRequests {
   }
 
   async restoreGroup({ bucket, prefix, group }: GroupName): Promise<void> {
-    await this.#cluster.admin('restore-group', { bucket, prefix, group }, requestMs)
+    await this.#change('restore-group', { bucket, prefix, group })
   }
 
   /** A host of an earlier release has none. */
@@ -170,7 +190,7 @@ export class CutRequests {
     const all: UsersRestored = { restored: [], known: [], taken: [], unneeded: [] }
     for (const rows = Object.entries(users); rows.length > 0; ) {
       const request = { id, users: Object.fromEntries(rows.splice(0, limits.backupUsersMax)), dry: isDry }
-      const reply = await this.#cluster.admin('restore-users', request, requestMs).catch(unlessUnknown)
+      const reply = await this.#change('restore-users', request).catch(unlessUnknown)
       if (reply === undefined)
         throw new WorkFailure(
           'the backup has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
@@ -183,11 +203,11 @@ export class CutRequests {
 
   /** @param properties null resets one */
   async bucketSet(bucket: string, properties: object): Promise<void> {
-    await this.#cluster.admin('bucket-set', { bucket, properties }, requestMs)
+    await this.#change('bucket-set', { bucket, properties })
   }
 
   async bucketReset(bucket: string): Promise<void> {
-    await this.#cluster.admin('bucket-remove', { bucket }, requestMs)
+    await this.#change('bucket-remove', { bucket })
   }
 
   async bucketDrop(bucket: string): Promise<void> {
@@ -219,16 +239,12 @@ export class CutRequests {
   }
 
   async openRestore(id: string, from: number, count: number, bucket?: string): Promise<void> {
-    await this.#cluster.admin('restore-open', { id, from, count, bucket }, requestMs)
+    await this.#change('restore-open', { id, from, count, bucket })
   }
 
   /** @param id undefined ends all restores @returns hosts that could not be reached */
   async closeRestore(id: string | undefined, from: number, count: number): Promise<readonly string[]> {
-    const reply = await this.#cluster.admin(
-      'restore-close',
-      { from, count, ...(id === undefined ? { all: true } : { id }) },
-      requestMs
-    )
+    const reply = await this.#change('restore-close', { from, count, ...(id === undefined ? { all: true } : { id }) })
     return shaped<{ unreached: string[] }>(reply, 'unreached', 'restore-close').unreached
   }
 
@@ -249,7 +265,7 @@ export class CutRequests {
       ended_ms: endedMs
     }
     const name = terms.isMirror ? 'restore-mirror' : 'restore-records'
-    const answer = await this.#cluster.admin(name, request, requestMs).catch(unlessUnknown)
+    const answer = await this.#change(name, request).catch(unlessUnknown)
     if (answer === undefined) throw new WorkFailure(`a host runs a release that has no ${name}: upgrade all hosts first`)
     const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean, RestoreRefusal?])[] }>(
       answer,
@@ -262,6 +278,7 @@ export class CutRequests {
       )
     return reply.outcomes.map(each => {
       const [outcome, why, mayRetry, refusal] = Array.isArray(each) ? each : [each, '', false]
+      if (refusal?.outcome === 'indeterminate') this.#late?.expect(keyRequestMs)
       return { outcome, why, mayRetry, ...(refusal && { refusal }) }
     })
   }

@@ -5,7 +5,7 @@ import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import type { Offer, Replicate, VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { errorOf, type StoreError } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import type { WithoutReplyTo } from '../../api/client/store-core.ts'
 import { covers as isSeen } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
@@ -17,6 +17,7 @@ import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/versions/sibl
 import { covers, emptyVector, join } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { tryVnode } from './backup.ts'
+import type { StepCore } from './restore-step.ts'
 
 type Replies = readonly (VnodeReply | undefined)[]
 
@@ -26,7 +27,7 @@ export const askMs = 10_000
 export class KeyOwners {
   readonly key: Key
   readonly properties: ServedProperties
-  readonly #core: StoreCore
+  readonly #core: StepCore
   readonly #view: RingView
   readonly #partition: number
   readonly #set: ReplicaSet
@@ -34,7 +35,7 @@ export class KeyOwners {
   /** What each of the hosts held at the last `read`. */
   #answers: readonly (FloorAnswer | undefined)[] = []
 
-  constructor(core: StoreCore, { view, table, defaults }: RingKeeperReply, key: Key) {
+  constructor(core: StepCore, { view, table, defaults }: RingKeeperReply, key: Key) {
     this.#core = core
     this.#view = view
     this.key = key
@@ -137,7 +138,7 @@ export class KeyOwners {
  * are counted and delivered once, and an interrupted restore leaves no record without a note.
  */
 export async function storeOwing(
-  core: StoreCore,
+  core: StepCore,
   { others = [] }: RingView,
   hosts: readonly HostView[],
   partition: number,

@@ -1,4 +1,3 @@
-import type { StoreCore } from '../../api/client/store-core.ts'
 import { counterSeen, covers } from '../../model/causal-context.ts'
 import { hasBallot, isIntent } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
@@ -7,7 +6,16 @@ import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
-import { emptySiblings, hasVersion, isDeleted, mergeBy, newest, relation, type Siblings } from '../../model/versions/siblings.ts'
+import {
+  emptySiblings,
+  hasVersion,
+  isDeleted,
+  mergeBy,
+  newest,
+  relation,
+  type Sibling,
+  type Siblings
+} from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import {
   areSame,
@@ -15,12 +23,14 @@ import {
   fitsType,
   isHalfWritten,
   isBareEnvelope,
+  keptDeleteOf,
   keptValuesOf,
   readRecord,
   replaceSeen,
   restoreByValue,
   restoreIfLater,
-  restoreWithJobs
+  restoreWithJobs,
+  withDelete
 } from './restore-as-new.ts'
 import {
   differing,
@@ -31,6 +41,7 @@ import {
   type RestoreRecord,
   type RestoreTerms
 } from './restore-outcome.ts'
+import type { StepCore } from './restore-step.ts'
 
 /** A value that is written again expires a little later: its time to live is rounded up, and begins when the write arrives. */
 const expirySlackMs = 5_000
@@ -40,14 +51,14 @@ const expirySlackMs = 5_000
  * @see docs/decisions/0044-restores-need-evidence.md
  */
 export async function mergeRecord(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   record: RestoreRecord,
   terms: RestoreTerms
 ): Promise<RestoredRecord> {
   const { key, siblings } = record
   const { type } = owners.properties
-  const values = () => keptValuesOf(siblings, owners.properties, core.wallMs())
+  const values = () => versionsToWrite(siblings, owners, core.wallMs())
   const isBare = isBareEnvelope(siblings, owners.properties, core.wallMs())
   const isLive = hasValue(siblings, core.wallMs()) && !isBare
   const leftOut = (outcome: RestoreOutcome) =>
@@ -102,7 +113,7 @@ export async function mergeRecord(
  * @param before what the owners hold
  */
 async function mergeByValue(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   record: RestoreRecord,
   before: Siblings,
@@ -123,13 +134,17 @@ async function mergeByValue(
 }
 
 function writeAsNew(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   { siblings }: RestoreRecord,
   { isDry }: RestoreTerms
 ): Promise<RestoredRecord> {
   const restore = owners.properties.jobs === 'on' ? restoreWithJobs : restoreByValue
-  return restore(core, owners, keptValuesOf(siblings, owners.properties, core.wallMs()), isDry)
+  return restore(core, owners, versionsToWrite(siblings, owners, core.wallMs()), isDry)
+}
+
+function versionsToWrite(siblings: Siblings, { properties }: KeyOwners, nowMs: number): readonly Sibling[] {
+  return withDelete(keptValuesOf(siblings, properties, nowMs), keptDeleteOf(siblings, properties))
 }
 
 /**

@@ -1,5 +1,4 @@
 import { errorOf } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
 import { withoutEra } from '../../model/versions/era.ts'
 import { fault } from '../../model/fault.ts'
 import { envelopeOf } from '../../model/jobs/envelope.ts'
@@ -9,8 +8,20 @@ import { keptBy, merge, type Sibling, type Siblings } from '../../model/versions
 import { areExcess, rewritten } from './excess-siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { spread, wayToStore } from './record-merge.ts'
-import { areSame, deleteSeen, holdsWork, putValue, readRecord, valuesOf, writableIn } from './restore-as-new.ts'
+import {
+  areSame,
+  deleteSeen,
+  holdsWork,
+  keptDeleteOf,
+  putSiblings,
+  putValue,
+  readRecord,
+  valuesOf,
+  withDelete,
+  writableIn
+} from './restore-as-new.ts'
 import { done, type RestoredRecord, type RestoreRecord } from './restore-outcome.ts'
+import type { StepCore } from './restore-step.ts'
 
 /** A write names a time to live, which the host that takes it counts from its own clock. So an expiry is only this exact. */
 const expirySlackMs = 1_000
@@ -23,7 +34,7 @@ const writesMax = 2
  * @param mayMerge whether the record can be stored here as it is
  */
 export async function mirrorRecord(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   { key, siblings }: RestoreRecord,
   { isDry, mayMerge }: { readonly isDry: boolean; readonly mayMerge: boolean }
@@ -36,7 +47,10 @@ export async function mirrorRecord(
     const values = keptBy(resolver, { context: withoutEra(record.context), versions: valuesOf(record, core.wallMs()) }).versions
     return isVoted || isMergeable(type) ? values.slice(-1).map(value => writableIn(owners.properties, value)) : values
   }
-  const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings), expirySlackMs)
+  const deleted = keptDeleteOf(siblings, owners.properties)
+  const lacksDelete = (record: Siblings): boolean =>
+    deleted !== undefined && shown(record).length > 0 && keptDeleteOf(record, owners.properties) === undefined
+  const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings), expirySlackMs) && !lacksDelete(record)
   let present = await read()
   if (!isDry && !isVoted) await spread(owners, present)
   if (isMirrored(present)) return done('known')
@@ -57,9 +71,9 @@ export async function mirrorRecord(
     if (busy !== undefined && !wanted.some(value => holdsWork(owners.properties, value)))
       await putValue(core, key, { ...busy, value: envelopeOf(emptyRecord) }, { mode: 'put' })
     if (wanted.length === 0) await deleteSeen(core, key, seen)
-    if (areExcess(wanted)) await owners.store(rewritten(key, wanted, present.context, core.wallMs()))
-    // All have seen the same, so they become siblings, even in a bucket whose writes replace.
-    else for (const version of wanted) await putValue(core, key, version, { mode: 'put', context: seen, aheadMs })
+    const versions = withDelete(wanted, deleted)
+    if (areExcess(versions)) await owners.store(rewritten(key, versions, present.context, core.wallMs()))
+    else await putSiblings(core, key, versions, { mode: 'put', context: seen, aheadMs })
     present = await read()
     if (areSame(shown(present), wanted, Number.POSITIVE_INFINITY)) aheadMs = lastExpiryOf(shown(present)) - lastExpiryOf(wanted)
   }

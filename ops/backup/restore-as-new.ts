@@ -16,11 +16,11 @@ import { isSameDot } from '../../model/versions/version-vector.ts'
 import { areExcess, rewritten } from './excess-siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
+import { keyRequestMs, type StepCore } from './restore-step.ts'
 import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { deletesAmong } from '../../api/client/values/winning-deletes.ts'
 import { recordIn } from '../../model/jobs/envelope.ts'
 
-const requestMs = 10_000
 const flushed = { durability: 'flushed' } as const
 
 /** Whether a bucket of this type stores its values as the record does. If not, a merge or a later write would lose them. */
@@ -45,6 +45,17 @@ export function keptValuesOf(
     .map(value => writableIn({ jobs }, value))
 }
 
+/** The latest delete in a record, if a bucket with these properties keeps it beside values. For the adapters, it hides them. */
+export function keptDeleteOf({ versions }: Siblings, { type = 'plain', resolver }: BucketProperties): Sibling | undefined {
+  return type === 'plain' && resolver === 'siblings' ? deletesAmong(versions).sort(newestFirst)[0] : undefined
+}
+
+/** Adds a delete to values, the oldest first. A delete without values needs no copy. */
+export function withDelete(values: readonly Sibling[], deleted: Sibling | undefined): readonly Sibling[] {
+  if (deleted === undefined || values.length === 0) return values
+  return values.toSpliced(values.filter(({ modifiedMs }) => modifiedMs <= deleted.modifiedMs).length, 0, deleted)
+}
+
 type JobsProperty = { readonly jobs?: BucketProperties['jobs'] }
 
 /** Whether a value that is not compressed has jobs or a lease. */
@@ -60,7 +71,7 @@ export function writableIn(properties: JobsProperty, value: Sibling): Sibling {
 
 /** Writes values as new ones, with dots of this cluster, unless the key has a value. A concurrent write is never replaced. */
 export async function restoreByValue(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   values: readonly Sibling[],
   isDry: boolean
@@ -88,7 +99,7 @@ export function isBareEnvelope(siblings: Siblings, { jobs }: JobsProperty, nowMs
 
 /** As `restoreByValue`, in a bucket with jobs. @throws {StoreError} precondition_failed if the key changes meanwhile */
 export async function restoreWithJobs(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   values: readonly Sibling[],
   isDry: boolean
@@ -103,9 +114,10 @@ export async function restoreWithJobs(
 /**
  * Writes values in place of those that `context` covers. Several take one write each. So a tombstone goes first, which only the
  * last write replaces: see `isHalfWritten`.
+ * @param values may include a delete: see `withDelete`
  */
 export async function replaceSeen(
-  core: StoreCore,
+  core: StepCore,
   owners: KeyOwners,
   values: readonly Sibling[],
   context: CausalContext,
@@ -117,9 +129,22 @@ export async function replaceSeen(
     await owners.store(rewritten(key, values, context, core.wallMs()))
     return done('minted')
   }
+  if (values.some(({ tombstone }) => tombstone)) {
+    await putSiblings(core, key, values, { mode: 'put', context })
+    return done('minted')
+  }
   const last = values.length > 1 ? await deleteSeen(core, key, context) : context
   for (const value of values) await putValue(core, key, value, { mode: 'put', context: value === values.at(-1) ? last : context })
   return done('minted')
+}
+
+/**
+ * Writes versions that have all seen the same, so that they become siblings, even in a bucket whose writes replace. A delete among
+ * them is also written first, so that a session which it hides never shows.
+ */
+export async function putSiblings(core: StepCore, key: Key, versions: readonly Sibling[], terms: PutTerms): Promise<void> {
+  const seen = versions.findIndex(({ tombstone }) => tombstone) > 0 ? await deleteSeen(core, key, terms.context) : terms.context
+  for (const version of versions) await (version.tombstone ? deleteSeen(core, key, seen) : putValue(core, key, version, terms))
 }
 
 /** Whether `replaceSeen` was interrupted: a tombstone is left beside copies of some of the values, and nothing else. */
@@ -128,12 +153,14 @@ export function isHalfWritten(present: Siblings, values: readonly Sibling[]): bo
   const isCopy = (version: Sibling): boolean =>
     values.some(each => !isSameDot(each, version) && Buffer.compare(each.value, version.value) === 0)
   const copies = plainVersions(live(present))
+  // If a delete is among the values, a tombstone stays in the end too.
+  if (values.some(({ tombstone }) => tombstone) && copies.length >= values.length - 1) return false
   return copies.length > 0 && copies.every(isCopy)
 }
 
 /** In a consistent bucket: writes the value or delete of a backup, unless the key has a later one or changes meanwhile. */
 export async function restoreIfLater(
-  core: StoreCore,
+  core: StepCore,
   key: Key,
   held: Sibling | undefined,
   properties: BucketProperties,
@@ -170,8 +197,8 @@ function byContent(a: Sibling, b: Sibling): number {
   return Buffer.compare(a.value, b.value) || a.contentType.localeCompare(b.contentType) || a.expiresMs - b.expiresMs
 }
 
-export async function readRecord(core: StoreCore, key: Key): Promise<Siblings> {
-  return decodeSiblingsOrEmpty((await core.forHost().get(key, {}, requestMs)).siblings)
+export async function readRecord(core: StepCore, key: Key): Promise<Siblings> {
+  return decodeSiblingsOrEmpty((await core.forHost().get(key, {}, keyRequestMs)).siblings)
 }
 
 interface PutTerms {
@@ -182,14 +209,14 @@ interface PutTerms {
 }
 
 /** Writes a value with its expiry, as a client would, but whatever its size. */
-export async function putValue(core: StoreCore, key: Key, version: Sibling, { mode, context, aheadMs }: PutTerms): Promise<void> {
+export async function putValue(core: StepCore, key: Key, version: Sibling, { mode, context, aheadMs }: PutTerms): Promise<void> {
   const { value, contentType, expiresMs } = version
   const left = Math.max(1, expiresMs - (aheadMs ?? 0) - core.wallMs()) / 1_000
   const ttlSeconds = expiresMs === 0 ? limits.ttlSecondsMax : aheadMs === undefined ? Math.ceil(left) : left
-  await core.put({ key, value, contentType, context, mode, ifMatch: '', ttlSeconds, isRestore: true }, flushed, requestMs)
+  await core.put({ key, value, contentType, context, mode, ifMatch: '', ttlSeconds, isRestore: true }, flushed, keyRequestMs)
 }
 
 /** @returns a context that covers the tombstone */
-export async function deleteSeen(core: StoreCore, key: Key, context: CausalContext | undefined): Promise<CausalContext> {
-  return (await core.delete({ key, context, ifMatch: '' }, flushed, requestMs)).context
+export async function deleteSeen(core: StepCore, key: Key, context: CausalContext | undefined): Promise<CausalContext> {
+  return (await core.delete({ key, context, ifMatch: '' }, flushed, keyRequestMs)).context
 }

@@ -78,7 +78,7 @@ export interface RestoredRecord {
   readonly refusal?: RestoreRefusal
 }
 
-export type RestoreRefusal = Pick<Fault, 'code' | 'retryAfterMs'>
+export type RestoreRefusal = Pick<Fault, 'code' | 'retryAfterMs' | 'outcome'>
 
 export function done(outcome: RestoreOutcome): RestoredRecord {
   return { outcome, why: '', mayRetry: false }

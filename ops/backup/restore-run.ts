@@ -6,6 +6,7 @@ import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { JobRepair } from '../jobs/job-repair.ts'
+import { LateChanges } from '../late-changes.ts'
 import { pauseBetween, RatePace, stepRetries, withRetries } from '../retries.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -34,6 +35,8 @@ export interface RestoreOptions {
   readonly bytesPerSecond: number
   /** Whether the restore stays open, because more cuts of that cluster will follow. */
   readonly staysOpen: boolean
+  /** Called before the restore waits for requests that got no answer. */
+  readonly onWait?: (ms: number) => void
 }
 
 export interface RestoreFigures extends Record<RestoreOutcome, number> {
@@ -102,6 +105,7 @@ export class RestoreRun {
   /** Writes the pointers of jobs, which no backup has. */
   readonly jobs: JobRepair
   readonly #requests: CutRequests
+  readonly #late: LateChanges
   readonly #directory: BackupDirectory
   readonly #clock: Clock
   readonly #options: RestoreOptions
@@ -117,7 +121,8 @@ export class RestoreRun {
     onRefusal: (refusal: NotRestored) => void
   ) {
     this.jobs = new JobRepair(requests, clock)
-    this.#requests = requests
+    this.#late = new LateChanges(clock, options.onWait)
+    this.#requests = requests.followedBy(this.#late)
     this.#directory = directory
     this.#clock = clock
     this.#options = options
@@ -148,6 +153,8 @@ export class RestoreRun {
       throw error
     }
     if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
+    // A late record would lack the pointers of its jobs, and could undo the first writes of the users that are let in below.
+    await this.#late.outlast(signal)
     if (!isDry && !signal.aborted) await repairJobs(this.jobs, [cut, begun], bucket, signal)
     if (signal.aborted) return
     if (!isDry) await this.#restoreGroups(cut, bucket)
@@ -157,6 +164,7 @@ export class RestoreRun {
     if (isDry || this.figures.failed > 0) return
     if (this.figures.doubtful === 0) await this.#requests.leaveReceipt(cut, bucket)
     if (!staysOpen) this.unreached = await closeMarks(this.#requests, this.#clock, begun, cut.cluster_id)
+    await this.#late.outlast(signal)
     this.jobs.check()
   }
 

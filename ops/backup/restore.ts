@@ -34,6 +34,7 @@ import {
   type RestoreRecord,
   type RestoreTerms
 } from './restore-outcome.ts'
+import type { StepCore } from './restore-step.ts'
 
 /** Two offers and two requests for a single record must fit into the time that the caller waits. */
 const offerMs = 4_000
@@ -45,7 +46,7 @@ const asksAtOnce = 4_096
  * differ from those of the terms
  */
 export async function restoreRecords(
-  core: StoreCore,
+  core: StepCore,
   described: RingKeeperReply,
   given: readonly RestoreRecord[],
   terms: RestoreTerms
@@ -110,8 +111,8 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
 
 function failureOf(error: unknown): RestoredRecord {
   if (!(error instanceof StoreError)) throw error
-  const { code, retryAfterMs } = error
-  const refusal = retryAfterMs === undefined ? { code } : { code, retryAfterMs }
+  const { code, retryAfterMs, outcome } = error
+  const refusal = { code, ...(retryAfterMs !== undefined && { retryAfterMs }), ...(outcome === 'indeterminate' && { outcome }) }
   return { outcome: 'failed', why: error.message, mayRetry: code === 'precondition_failed' || isTemporaryError(error), refusal }
 }
 
@@ -167,7 +168,7 @@ function parcelsOf({ view, table, defaults }: RingKeeperReply, records: readonly
  * @param restored receives the outcomes; records without one have to be merged one by one
  */
 async function restoreParcel(
-  core: StoreCore,
+  core: StepCore,
   parcel: Parcel,
   isDry: boolean,
   restored: Map<RestoreRecord, RestoredRecord>
@@ -183,7 +184,7 @@ async function restoreParcel(
 
 /** @returns the outcomes at each owner that answered; undefined if these are not a quorum */
 async function offer(
-  core: StoreCore,
+  core: StepCore,
   { view, partition, set }: Parcel,
   records: readonly RestoreRecord[],
   isDry: boolean
@@ -219,7 +220,7 @@ function writerAmong({ hosts }: RingView, { siblings: { context, versions } }: R
  * @throws {StoreError} unavailable if fewer than a quorum of a partition's owners confirmed
  */
 export async function openRestore(
-  core: StoreCore,
+  core: StepCore,
   { view, table }: RingKeeperReply,
   restore: { readonly id: string; readonly bucket: string | undefined },
   partitions: readonly number[]

@@ -1,6 +1,9 @@
 import t from 'tap'
 import { ifBucketIsUsed, type ImportItem } from '../../cli/pairs/import-item.ts'
+import { PairImport } from '../../cli/pairs/import-pairs.ts'
 import { fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { allValuesOf, keysOf, putBlind, stopHosts, TestCluster, valuesOf, versionsOf } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -156,6 +159,38 @@ t.test('import: a write is stored, but its outcome indeterminate → the retry r
   cluster.refuse = (_, attempt) => (attempt === 1 ? fault('timeout', 'no answer', { outcome: 'indeterminate' }) : undefined)
   t.equal((await imported(cluster, line('a', 1))).out, '1 stored, 0 refused\n')
   t.strictSame(await valuesOf(cluster, 'a'), ['1'])
+})
+
+t.test('import: a write is given up early → retried at once, but a further line of its key and the end wait for it', async t => {
+  for (const keys of [
+    ['a', 'b'],
+    ['a', 'b', 'a']
+  ]) {
+    const [cluster, clock] = [new TestCluster(), new VirtualClock()]
+    const lateMs = 5_000 + limits.lateMarginMs
+    const waited: boolean[] = []
+    cluster.refuse = () => {
+      waited.push(clock.now() >= lateMs)
+      return waited.length === 1 ? fault('unavailable', 'its host is gone', { outcome: 'indeterminate' }) : undefined
+    }
+    async function* items(): AsyncGenerator<ImportItem> {
+      for (const key of keys)
+        yield {
+          line: 1,
+          pair: { bucket: 'default', key: Buffer.from(key), value: Buffer.from('1'), contentType: '', ttl: undefined }
+        }
+    }
+    const work = new PairImport(
+      cluster,
+      { mode: 'replace', inFlightMax: 1, ttl: undefined, request: { timeoutMs: 5_000 } },
+      clock,
+      () => {}
+    )
+    const ticks = setInterval(() => clock.step())
+    await work.run(items(), new AbortController().signal).finally(() => clearInterval(ticks))
+    t.same(waited, [false, false, false, true].slice(0, keys.length + 1))
+    t.equal(Math.round(clock.now()), lateMs)
+  }
 })
 
 t.test('import --blind: a write with an indeterminate outcome → not retried, reported as refused', async t => {

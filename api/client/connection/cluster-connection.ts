@@ -15,7 +15,7 @@ import { systemClock } from '../../../runtime/time/system-clock.ts'
 import { textOfBytes } from '../../json-value.ts'
 import { checkAbort } from '../calls/abort.ts'
 import { PauseWatch } from '../requests/blocked-time.ts'
-import { errorOf, StoreError } from '../errors.ts'
+import { ConnectionLost, errorOf, StoreError } from '../errors.ts'
 import type { EventQueue } from '../watches/event-queue.ts'
 import { type HostsTime, ringOfJson } from './ring-source.ts'
 import { ServerConnection, type ServerCredentials } from './server-connection.ts'
@@ -234,7 +234,7 @@ function requestError(error: unknown, subject: string): StoreError {
     return Object.assign(errorOf(fault('unavailable', detail)), { cause: new errors.NoRespondersError(subject) })
   }
   if (isDenied(error)) return errorOf(fault('forbidden', `these credentials may not use ${subject}`))
-  return errorOf(fault('unavailable', `${subject}: ${(error as Error).message}`))
+  return new ConnectionLost(fault('unavailable', `${subject}: ${(error as Error).message}`))
 }
 
 export function connectError(error: unknown, servers: readonly string[]): StoreError {

@@ -17,10 +17,13 @@ import type { Reading } from './found.ts'
 export type DeletesHide = 'all' | 'older'
 
 /** The tombstones of clients' deletes. Consistent and mergeable values have other rules, and use tombstones for their own ends. */
-export function deletesIn(got: Got): Sibling[] {
-  const { versions } = decodeSiblingsOrEmpty(got.siblings)
+export function deletesAmong(versions: readonly Sibling[]): Sibling[] {
   if (!versions.every(isPlainVersion)) return []
   return versions.filter(version => version.tombstone && version.value.length === 0 && !isErased(version))
+}
+
+export function deletesIn(got: Got): Sibling[] {
+  return deletesAmong(decodeSiblingsOrEmpty(got.siblings).versions)
 }
 
 export function withoutDeleted(reading: Reading, got: Got, hides: DeletesHide | undefined): Reading {
