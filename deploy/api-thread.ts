@@ -23,7 +23,7 @@ import { runThread, type Seat } from '../runtime/threads/worker-thread.ts'
 import { spareAddressSpace } from '../storage/table/address-space.ts'
 import { auditOf } from '../ops/audit/thread-audit.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
-import { doorConnection } from './threads/door-connection.ts'
+import { doorConnection, silencesOf } from './threads/door-connection.ts'
 import { httpLoadOf } from '../ops/busiest/thread-load.ts'
 import { breakThread, type Fault } from './threads/fault-injection.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
@@ -36,6 +36,7 @@ import { threadBus } from './threads/thread-bus.ts'
 import { type ProfileOrder, profileThread } from '../ops/profile/thread-profile.ts'
 import { type ApiThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
+import type { Silences } from '../api/late/silences.ts'
 
 const feedBeatMs = 1_000
 
@@ -54,7 +55,8 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   await bus.ready()
   const audit = auditOf(seat)
   const gate = new Gate(host.token, settings.users, certificateSecretOf(host))
-  const adminDoor = openAdminDoor(host, connection, admin, seat.log, audit, gate)
+  const silences = silencesOf(settings, connection, logOf(seat.log, 'nats'), metrics)
+  const adminDoor = openAdminDoor(host, connection, admin, seat.log, audit, gate, silences)
   const subscription = followRing(core, systemClock, host.name, view => {
     feed.viewChanged(view)
     adminDoor.follow(view)
@@ -69,10 +71,10 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const clients = new LoadCounts(limits.clientsCountedMax)
   const operations = operationRoutes(admin, { feed, readiness })
   const parts = { core, operations, gate, metrics, audit, clients, traces: traces.doors, log: logOf(seat.log, 'http') }
-  const app = await buildHttp({ ...parts, settings: httpSettings(settings), version: settings.version })
+  const app = await buildHttp({ ...parts, silences, settings: httpSettings(settings), version: settings.version })
   await app.listen({ host: host.bind, port: settings.httpPort })
-  const address = app.server.address()
-  const port = typeof address === 'object' && address !== null ? address.port : settings.httpPort
+  silences.start()
+  const port = app.addresses()[0]?.port ?? settings.httpPort
 
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
@@ -127,7 +129,8 @@ function openAdminDoor(
   admin: Admin,
   log: Log,
   audit: Audit,
-  gate: Gate
+  gate: Gate,
+  silences: Silences
 ): AdminDoor {
   const { cluster, name, token } = host
   const identity = token === '' ? 'none' : 'token'
@@ -140,6 +143,8 @@ function openAdminDoor(
     log: logOf(log, 'nats'),
     audit,
     identity,
+    silences,
+    requestTimeoutMs: host.requestTimeoutMs,
     accessOf: user => gate.accessOfUser(user)
   })
 }

@@ -44,7 +44,7 @@ import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { dataActivity, observeUtilization } from './scale/utilization.ts'
 import { ThreadUsers } from './security/thread-users.ts'
-import { closeFlushed, doorConnection, logDeniedReplies } from './threads/door-connection.ts'
+import { closeFlushed, doorConnection, logDeniedReplies, silencesOf } from './threads/door-connection.ts'
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
 import { type Fault, FaultyBus, FaultyDisk, FaultyStore } from './threads/fault-injection.ts'
@@ -57,6 +57,7 @@ import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
 import { recordLost } from './disk/lost-records.ts'
 import { usableMemory } from './machine/usable-memory.ts'
+import type { Silences } from '../api/late/silences.ts'
 
 /** The parts of a data thread that have figures of their own. */
 interface ThreadParts {
@@ -124,10 +125,10 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const bus = await threadBus(settings, seat.name, 'a', seat.log, endpoint)
   const faultyBus = settings.takesFaults ? new FaultyBus(bus) : undefined
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
-  const { door, clients } = doors ?? {}
+  const { door, clients, silences } = doors ?? {}
   const keeping = { partition: index, era: settings.listEra, saved: takeSavedChanges(settings, seat.log) }
   const resources = storeResources(store, dots, settings.store, keeping, traces.spans, readCache, useShareOf(use.buckets, index))
-  const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
+  const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors, silences })
   const system = new ActorSystem<ThreadResources>({
     bus: new StartingBus(http?.bus ?? faultyBus ?? bus, systemClock, () => resources.shared.ring.epoch !== ''),
     demand: demandOf(resources, isDiskSlow),
@@ -143,7 +144,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   system.start(doors?.tree ?? dataTree(undefined, eventRelaySpec))
   door?.open(system)
   await http?.listen()
-
+  silences?.start()
   let guests: GuestDoor | undefined
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
@@ -214,11 +215,13 @@ async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, u
   const requests = endpoint?.serve(connection) ?? connection
   const interest = interestOf(settings, seat.name)
   const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)
+  const silences = silencesOf(settings, connection, logOf(seat.log, 'nats'), metrics)
   const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users)
   return {
     door,
     clients,
-    tree: treeOf(settings, requests, connection, interest, users, { clients: door.clients, traces, limits: door.limits }),
+    silences,
+    tree: treeOf(settings, requests, connection, interest, users, { clients: door.clients, traces, limits: door.limits, silences }),
     async close(): Promise<void> {
       await interest?.close()
       await clients.close()
@@ -297,7 +300,7 @@ async function keyPortOf(
   bus: Bus,
   log: Log,
   { gate, audit }: ThreadUsers,
-  parts: { readonly metrics: Metrics; readonly traces: DoorTraces }
+  parts: { readonly metrics: Metrics; readonly traces: DoorTraces; readonly silences: Silences | undefined }
 ): Promise<KeyPort | undefined> {
   if (settings.host.httpThreadsPort === 0) return undefined
   return (await import('./threads/http-port.ts')).keyPort(settings, bus, log, { gate, audit, ...parts })
@@ -379,7 +382,7 @@ function treeOf(
   connection: HostConnection,
   interest: Interest | undefined,
   users: ThreadUsers,
-  shared: { readonly clients: LoadCounts; readonly traces: DoorTraces; readonly limits: ClientLimits }
+  shared: Pick<NatsDoorArguments, 'clients' | 'traces' | 'limits' | 'silences'>
 ): SupervisorSpec {
   const { cluster, pairBytesMax, requestTimeoutMs } = host
   const terms = {

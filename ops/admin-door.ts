@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { Msg } from 'nats'
+import { Match, type Msg, type MsgHdrs } from 'nats'
 import type { RingView } from '../actors/ring/ring-view.ts'
 import { adminSubject, subscribedInbox } from '../bus/subjects/subject.ts'
 import { adminRequestIn, replySubject } from '../bus/subjects/user-subject.ts'
@@ -11,11 +11,14 @@ import type { Log } from '../runtime/log.ts'
 import type { Admin } from './admin.ts'
 import { adminReply } from './admin-requests.ts'
 import { StoreError } from '../api/client/errors.ts'
-import { type DoorConnection, headersOf } from '../api/nats/connection.ts'
+import { type DoorConnection, headersOf, heldHeader } from '../api/nats/connection.ts'
 import { faultReply, sendReply } from '../api/nats/kv-reply.ts'
 import { unusedHeaderFault } from '../api/nats/kv-request.ts'
-import { RequestQueue } from '../api/nats/request-queue.ts'
+import { heldMsOf, RequestQueue } from '../api/nats/request-queue.ts'
 import { isShortage, shortageText } from '../model/descriptor-shortage.ts'
+import { deadlineHeader, deadlineOf, msUntil } from '../api/late/caller-deadline.ts'
+import type { Silences } from '../api/late/silences.ts'
+import { realWallMs } from '../bus/real-time.ts'
 
 /** Most requests in flight at one door; further ones are refused. */
 const requestsMax = 256
@@ -35,6 +38,8 @@ export class AdminDoor {
   readonly #queue: RequestQueue
   readonly #prefix: string
   readonly #cluster: string
+  readonly #silences: Silences | undefined
+  readonly #timeoutMs: number
   #inFlight = 0
 
   constructor(options: {
@@ -52,8 +57,14 @@ export class AdminDoor {
     readonly identity?: 'token' | 'none'
     /** What a user may do; undefined if no user has this name. */
     readonly accessOf?: (user: string) => Access | undefined
+    /** Undefined: changes begin however long they were held up. */
+    readonly silences?: Silences
+    /** For requests without `Carillon-Timeout`. */
+    readonly requestTimeoutMs?: number
   }) {
-    const { connection, requestPrefix, cluster = requestPrefix, host = '' } = options
+    const { connection, requestPrefix, cluster = requestPrefix, host = '', silences } = options
+    this.#silences = silences
+    this.#timeoutMs = options.requestTimeoutMs ?? limits.requestTimeoutMsDefault
     this.#connection = connection
     this.#admin = options.admin
     this.#log = options.log
@@ -68,8 +79,9 @@ export class AdminDoor {
       requestPrefix,
       host,
       kind: 'admin',
-      take: (error, subject, message) => {
-        if (error === null) void this.#take(subject, message)
+      silences,
+      take: (error, subject, message, absent) => {
+        if (error === null) void this.#take(subject, message, heldMsOf(silences, message, absent, silences?.clock.now() ?? 0))
       }
     })
     this.#queue.open()
@@ -84,7 +96,7 @@ export class AdminDoor {
     this.#queue.close()
   }
 
-  async #take(subject: string, message: Msg): Promise<void> {
+  async #take(subject: string, message: Msg, heldMs: number): Promise<void> {
     const { reply: given, data } = message
     const reply = replySubject(this.#cluster, given)
     if (reply === '') return
@@ -93,8 +105,9 @@ export class AdminDoor {
     const access = user === undefined ? fullAccess : this.#accessOf(user)
     if (access === undefined) return this.#refuse(reply, fault('unauthorized', 'this user has expired or was removed'))
     const sent = headersOf(message)
-    const unused = isFault(sent) ? sent : unusedHeaderFault(sent)
-    if (unused !== undefined) return this.#refuse(reply, unused)
+    if (isFault(sent)) return this.#refuse(reply, sent)
+    const why = unusedHeaderFault(sent) ?? deadlineFault(sent)
+    if (why !== undefined) return this.#refuse(reply, why)
     if (this.#inFlight >= requestsMax) {
       this.#refuse(
         reply,
@@ -106,7 +119,7 @@ export class AdminDoor {
     try {
       const note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>): void =>
         this.#audit.act({ ...act, door: 'nats', address: null, inbox, identity: this.#identity, user: user ?? null })
-      const payload = await adminReply(this.#admin, name, data, note, access)
+      const payload = await adminReply(this.#admin, name, data, note, access, () => this.#silenceRefusal(heldMs, sent))
       const size = Buffer.byteLength(payload)
       if (size > replyBytesMax) {
         this.#refuse(
@@ -142,7 +155,20 @@ export class AdminDoor {
     }
   }
 
+  #silenceRefusal(heldMs: number, sent: MsgHdrs | undefined): Fault | undefined {
+    const msIn = (name: string): number => Math.max(0, Number(sent?.get(name, Match.IgnoreCase)) || 0)
+    return this.#silences?.refusal(Math.max(heldMs, msIn(heldHeader)), msIn('carillon-timeout') || this.#timeoutMs)
+  }
+
   #refuse(reply: string, why: Fault): void {
     sendReply(this.#connection, reply, faultReply(why), this.#log)
   }
+}
+
+function deadlineFault(sent: MsgHdrs | undefined): Fault | undefined {
+  const values = sent?.values(deadlineHeader, Match.IgnoreCase) ?? []
+  if (values.length === 0) return undefined
+  const deadline = deadlineOf(values.join(', '))
+  const leftMs = isFault(deadline) ? deadline : msUntil(deadline, realWallMs())
+  return isFault(leftMs) ? leftMs : undefined
 }

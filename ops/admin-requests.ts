@@ -1,7 +1,7 @@
 import { type Access, fullAccess } from '../model/access/access.ts'
 import { type Named, needRefusal } from '../model/access/need.ts'
 import type { Act } from '../model/audit/audit.ts'
-import { fault } from '../model/fault.ts'
+import { type Fault, fault } from '../model/fault.ts'
 import { framedReply, isFramed } from '../model/framed-reply.ts'
 import { isObject } from '../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
@@ -11,6 +11,8 @@ import { effectOf, requests } from './operations.ts'
 import { type Call, valuesOf } from './parameter.ts'
 import { checkMembers, type Members, valid } from '../api/request-members.ts'
 
+/** Asked before a request that would do harm if it were late. @returns undefined if it may begin */
+type LateRefusal = () => Fault | undefined
 type Note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void
 
 /**
@@ -38,9 +40,10 @@ export async function adminReply(
   name: string,
   payload: Uint8Array,
   note: Note,
-  sender: Access
+  sender: Access,
+  lateRefusal?: LateRefusal
 ): Promise<string | Uint8Array> {
-  const result = await resultOf({ admin, sender, takesFrames: true }, name, payload, note)
+  const result = await resultOf({ admin, sender, takesFrames: true }, name, payload, note, lateRefusal)
   return isFramed(result) ? framedReply(result) : textOf(result)
 }
 
@@ -48,7 +51,7 @@ function textOf(result: unknown): string {
   return typeof result === 'string' ? result : JSON.stringify(result)
 }
 
-async function resultOf(caller: Omit<Call, 'door' | 'body'>, name: string, payload: Uint8Array, note: Note): Promise<unknown> {
+async function resultOf(caller: Omit<Call, 'door' | 'body'>, name: string, payload: Uint8Array, note: Note, lateRefusal?: LateRefusal): Promise<unknown> {
   const { admin, sender } = caller
   const operation = requests.get(name)
   if (operation === undefined) {
@@ -61,6 +64,7 @@ async function resultOf(caller: Omit<Call, 'door' | 'body'>, name: string, paylo
   if (why !== undefined) throw errorOf(fault('forbidden', why))
   const answer = async (): Promise<unknown> => {
     if (checksMembers !== true) checkMembers(body, Object.keys(parameters))
+    if (effectOf(operation, body) === 'changes') valid(lateRefusal?.())
     const call: Call = { door: 'nats', body, ...caller }
     return await handle(admin, valuesOf(parameters, body, call), call)
   }

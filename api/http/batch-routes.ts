@@ -11,7 +11,7 @@ import type { KeyStore } from '../client/store-core.ts'
 import type { KvAction } from '../nats/kv-request.ts'
 import type { KeyDoor } from './door.ts'
 import { noteUnreadable } from './failures.ts'
-import { type OperationTerms, operationOf, storeFor, tellSession } from './operation.ts'
+import { type OperationTerms, operationOf, storeFor, tellSession, writeTimeoutMs } from './operation.ts'
 import { sendFault } from './problem.ts'
 import { bodyOf } from './store-routes.ts'
 import {
@@ -162,6 +162,6 @@ function send(store: KeyStore, levels: Levels, action: KvAction): Promise<Got | 
   const { options, timeoutMs, traceparent } = levels[action.kind]
   if (action.kind === 'get') return store.get(action.key, options, timeoutMs, traceparent)
   return action.kind === 'put'
-    ? store.put(action, options, timeoutMs, traceparent)
-    : store.delete(action, options, timeoutMs, traceparent)
+    ? store.put(action, options, writeTimeoutMs(levels.put), traceparent)
+    : store.delete(action, options, writeTimeoutMs(levels.delete), traceparent)
 }

@@ -102,10 +102,17 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
   })
   for (const { method, url, schema: given, config } of routes) {
     const schema = config?.replies === undefined ? { ...given } : { ...given, response: config.replies() }
+    if (url.startsWith('/api/') && method !== 'GET') schema.headers = withDeadline(schema.headers)
     app.route({ method, url, schema, handler: (_request, reply) => reply.code(404).send() })
   }
   await app.ready()
   return app
+}
+
+function withDeadline(headers: unknown): object {
+  const { properties } = (headers ?? {}) as { readonly properties?: object }
+  const deadline = { type: 'integer', description: 'Milliseconds since 1970 after which the request is not begun' }
+  return { type: 'object', properties: { ...properties, 'Carillon-Deadline': deadline } }
 }
 
 /** Schemas only serve the description (see schema-parts), so the compilers that Fastify would load for them are omitted. */

@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http'
 import type { FastifyRequest, FastifySchema, FastifyReply } from 'fastify'
 
 type Members =
-  'id' | 'method' | 'url' | 'ip' | 'headers' | 'raw' | 'query' | 'params' | 'body' | 'caller' | 'trace' | 'operations'
+  'id' | 'method' | 'url' | 'ip' | 'headers' | 'raw' | 'query' | 'params' | 'body' | 'caller' | 'trace' | 'operations' | 'leftMs'
 
 /** The part of Fastify's request that a plain request has, too. Code that uses only this serves both: see `PlainRequests`. */
 export interface HttpRequest extends Pick<FastifyRequest, Members> {

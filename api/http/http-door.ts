@@ -46,6 +46,8 @@ import {
 import { storeRoutes } from './store-routes.ts'
 import { readRefusedBodies } from './unread-body.ts'
 import { refuseUnusedInput } from './unused-input.ts'
+import type { Silences } from '../late/silences.ts'
+import { refuseLateRequests } from './late-requests.ts'
 
 /** From 1xx to 5xx. */
 const statusClassesMax = 5
@@ -119,6 +121,8 @@ export interface HttpOptions {
   readonly clients?: LoadCounts | undefined
   /** Trace contexts of requests; undefined: they are ignored. */
   readonly traces?: DoorTraces | undefined
+  /** Undefined: writes begin however long the thread has stood still. */
+  readonly silences?: Silences | undefined
   /** Milliseconds since 1970; default: the system clock. */
   wallMs?(): number
   /** Version shown in the API description. */
@@ -228,7 +232,7 @@ async function addSteps(
     if (traces !== undefined) beginTrace(traces, request, reply)
     return true
   }
-  return { headers, admit, answered }
+  return { headers, admit, checkTime: refuseLateRequests(app, door, options.silences), answered }
 }
 
 function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTimeoutMs: requestTimeout }: HttpSettings) {

@@ -68,9 +68,9 @@ export function jobRoutes(app: FastifyInstance, door: KeyDoor, host: () => strin
   app.post<{ Params: { bucket: string }; Querystring: Query; Body: Buffer | undefined }>(
     '/api/v1/buckets/:bucket/jobs',
     { schema },
-    async ({ params: { bucket }, query, body = Buffer.alloc(0) }, reply) => {
+    async ({ params: { bucket }, query, body = Buffer.alloc(0), leftMs = Number.POSITIVE_INFINITY }, reply) => {
       const { timeout = String(settings.requestTimeoutMs) } = query
-      const timeoutMs = valid(wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax))
+      const timeoutMs = Math.min(valid(wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax)), leftMs)
       const startedMs = core.now()
       const table = await tableFor(bucket, timeoutMs)
       const text = await serveJobRequest(bucket, body, { table, startedMs, timeoutMs, ...ports })

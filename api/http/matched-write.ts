@@ -1,7 +1,7 @@
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault } from '../../model/fault.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
-import { noDigest, type OperationTerms } from './operation.ts'
+import { noDigest, type OperationTerms, writeTimeoutMs } from './operation.ts'
 
 /** Most attempts of a write whose condition lists several ETags, while other writes keep changing the value. */
 const triesMax = 8
@@ -21,9 +21,8 @@ type Write = (attempt: Try) => Promise<Written>
  * @throws {StoreError} `precondition_failed`, with the present ETag, if it does not
  */
 export function writeOnCondition(operation: OperationTerms, write: Write): Promise<Written> {
-  const endMs = performance.now() + operation.timeoutMs
   const timed = (ifMatch: string, isAbsent: boolean): Promise<Written> =>
-    write({ ifMatch, isAbsent, timeoutMs: Math.max(1, Math.ceil(endMs - performance.now())) })
+    write({ ifMatch, isAbsent, timeoutMs: writeTimeoutMs(operation) })
   return operation.unlessDigests === undefined ? ifOneOf(operation, timed) : unlessOneOf(operation.unlessDigests, timed)
 }
 

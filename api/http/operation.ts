@@ -17,11 +17,13 @@ import type { Caller } from './caller.ts'
 import { type Comparison, digestsIn, isEtagList, namesEtag, revalidated } from './etags.ts'
 import type { HttpReply, HttpRequest } from './exchange.ts'
 import { type Query, repeatedParameter, unknownParameter } from './unused-input.ts'
+import { errorOf } from '../client/errors.ts'
+import { timedOutAtDoor } from '../late/caller-deadline.ts'
 
 const sessionHeader = 'carillon-session'
 const headerPrefix = 'carillon-'
 const parameterNames = [...textOptionNames, 'bucket', 'encoding', 'context', 'replace']
-const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if-match']
+const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if-match', 'deadline']
 /** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
 const spellings: ReadonlyMap<string, string> = new Map([
   ['key', 'put the key in the path'],
@@ -44,6 +46,8 @@ export interface OperationTerms {
   readonly encoding: KeyEncoding
   readonly options: QuorumOptions
   readonly timeoutMs: number
+  /** When the timeout of a write began, by `performance.now`. */
+  readonly startedMs: number
   readonly ttlSeconds: number
   /** Whether a put is a set. */
   readonly replaces: boolean
@@ -71,6 +75,7 @@ export function operationOf(
   bucket?: string,
   isInBatch = false
 ): OperationTerms | Fault {
+  const startedMs = kind === 'get' ? 0 : performance.now()
   const reader = new OptionsReader()
   let encoding: KeyEncoding = 'utf8'
   let context = headerOf(request, 'carillon-context')
@@ -112,7 +117,8 @@ export function operationOf(
     bucket: bucketName,
     encoding,
     options: reader.optionsOf(kind),
-    timeoutMs: reader.timeoutMs === 0 ? timeoutMsDefault : reader.timeoutMs,
+    timeoutMs: Math.min(reader.timeoutMs || timeoutMsDefault, request.leftMs ?? Number.POSITIVE_INFINITY),
+    startedMs,
     ttlSeconds: reader.ttlSeconds,
     replaces: query['replace'] === 'true',
     context,
@@ -123,6 +129,13 @@ export function operationOf(
     traceparent: request.trace?.traceparent,
     session
   }
+}
+
+/** The rest of a write's timeout. The thread may have stood still since it began. @throws {StoreError} none is left */
+export function writeTimeoutMs({ startedMs, timeoutMs }: OperationTerms): number {
+  const leftMs = Math.ceil(timeoutMs - (performance.now() - startedMs))
+  if (leftMs <= 0) throw errorOf(timedOutAtDoor)
+  return leftMs
 }
 
 function replaceFault({ query, method }: HttpRequest): Fault | undefined {

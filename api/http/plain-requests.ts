@@ -11,6 +11,7 @@ import type { HttpReply, HttpRequest, KeyRoute, Step } from './exchange.ts'
 import { sendFailure } from './failures.ts'
 import { readBytes } from './request-body.ts'
 import { bodyBytesMaxOf, type HttpSettings } from './settings.ts'
+import type { TimeCheck } from './late-requests.ts'
 
 /** A parameter in a path. @see RFC 3986, section 3.3 */
 const segment = "([\\w.~%!$&'()*+,=:@-]+)"
@@ -31,6 +32,7 @@ export interface PlainRequestsOptions {
   readonly headers: Readonly<Record<string, string>>
   /** Runs before the body is read. @returns false if the request has to be refused */
   readonly admit: Step<boolean>
+  readonly checkTime: TimeCheck
   /** Runs when the reply has been sent. */
   readonly answered: Step
 }
@@ -72,12 +74,13 @@ export class PlainRequests {
     const request = this.#requestOf(raw)
     if (request === undefined) return false
     const reply = new PlainReply(request, response, this.#headers.slice())
-    const { admit, answered, settings, log } = this.#options
+    const { admit, checkTime, answered, settings, log } = this.#options
     if (!admit(request, reply)) return false
     response.on('finish', () => answered(request, reply))
     const { handler, bodyLimit, isJson } = request.routeOptions
     const fail = (error: Error): void => void sendFailure(reply, error, log)
-    if (!hasBody(raw.headers)) handler(request, reply).catch(fail)
+    const begin = (late?: Error): void => (late === undefined ? void handler(request, reply).catch(fail) : fail(late))
+    if (!hasBody(raw.headers)) checkTime(request, begin)
     else
       readBytes(request, raw, bodyLimit, settings, bytes => {
         const body = isJson && !isFault(bytes) ? withoutByteOrderMark(bytes) : bytes
@@ -86,7 +89,7 @@ export class PlainRequests {
           return fail(errorOf(body))
         }
         request.body = body
-        handler(request, reply).catch(fail)
+        checkTime(request, begin)
       })
     return true
   }
@@ -146,6 +149,7 @@ class PlainRequest implements HttpRequest {
   caller = undefined as unknown as Caller
   trace: DoorTrace | undefined = undefined
   body: Buffer | undefined = undefined
+  leftMs: number | undefined = undefined
 
   constructor(id: string, raw: IncomingMessage, route: Route, params: object, query: object) {
     this.id = id

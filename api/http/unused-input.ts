@@ -3,12 +3,13 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from '../client/errors.ts'
 import { isEmptyPayload } from '../../model/json-text.ts'
 import { sessionHeader } from './schema-parts.ts'
+import { deadlineHeader } from '../late/caller-deadline.ts'
 
 /** The parameters of a route, after `refuseUnusedInput` has checked them. */
 export type Query = Readonly<Record<string, string | undefined>>
 
 /** Clients send these with every request. */
-const standingHeaders: readonly string[] = ['carillon-client', 'carillon-session']
+const standingHeaders: readonly string[] = ['carillon-client', 'carillon-session', deadlineHeader]
 const conditionHeaders: readonly string[] = ['if-match', 'if-none-match', 'if-unmodified-since']
 
 /**

@@ -109,7 +109,7 @@ function batchOf({ args }: State, { about, headers: sent, data }: Incoming): Bat
     messageId: given.messageId,
     terms: { bucket, encoding, pairBytesMax: args.pairBytesMax, ttlSeconds: options.ttlSeconds },
     options: { get: options.optionsOf('get'), put: options.optionsOf('put'), delete: options.optionsOf('delete') },
-    about: { user, timeoutMs: options.timeoutMs, shows: 0, session, traceparent, tracestate }
+    about: { user, timeoutMs: options.timeoutMs, lateness: given.lateness, shows: 0, session, traceparent, tracestate }
   }
 }
 

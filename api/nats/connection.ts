@@ -6,6 +6,12 @@ import { type Fault, fault } from '../../model/fault.ts'
 /** Parts of an application-account connection that the doors use. The owner of the connection closes it. */
 export type DoorConnection = Pick<HostConnection, 'subscribe' | 'publish'>
 
+/** `sid` of a message from a client that is connected to the thread itself. Subscriptions count from 1. */
+export const directSid = 0
+
+/** Set by a relay: how long a silence may have held the request up, in milliseconds. Earlier releases ignore it. */
+export const heldHeader = 'forwarded-after-ms'
+
 /** A received message. The receiver may keep its bytes. */
 export interface Incoming {
   readonly subject: string
@@ -17,6 +23,8 @@ export interface Incoming {
   readonly reply: string
   /** Time of arrival on the connection. The request may have waited at the door since. */
   readonly startedMs: number
+  /** How long a silence may have held it up before that. */
+  readonly heldMs: number
 }
 
 /**

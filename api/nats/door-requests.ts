@@ -13,11 +13,12 @@ import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
 import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
-import { type KvRequest, kvRequestOf } from './kv-request.ts'
+import { type KvRequest, kvRequestOf, type Lateness } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
 import { refusalOf } from './request-keys.ts'
 import type { EndpointFigures } from './service.ts'
 import { noteInSession, optionsOf, sessionHeader, sessionReadOf } from './session-requests.ts'
+import { msUntil, timedOutAtDoor } from '../late/caller-deadline.ts'
 
 /*
  * The life of a request at a NATS door, from the incoming message to the reply.
@@ -47,17 +48,17 @@ export function begin(
   context: DoorContext,
   take?: Pending['take']
 ): Fault | undefined {
-  const { reply, startedMs } = incoming
+  const { reply } = incoming
   const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, reply)
   if (forbidden !== undefined) return forbidden
   const tooNew = request.action.kind === 'put' ? state.routes?.tooNewFault(request.action) : undefined
   if (tooNew !== undefined) return tooNew
   const coordinator = pick(state, request, context.recently(), undefined)
   if (coordinator === undefined) return noRoute(state)
-  const deadlineMs = startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
+  const deadlineMs = deadlineMsOf(state, request, incoming, context)
+  if (typeof deadlineMs !== 'number') return deadlineMs
   const leftMs = deadlineMs - context.recently()
-  if (leftMs <= 0)
-    return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
+  if (leftMs <= 0) return timedOutAtDoor
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
   const pending = {
@@ -77,6 +78,22 @@ export function begin(
   }
   attempt(state, pending, coordinator, leftMs, context)
   return undefined
+}
+
+/** The timeout counts from the arrival, so it includes the wait at the door. @returns a fault if the request came too late */
+function deadlineMsOf(state: State, request: KvRequest, incoming: Incoming, context: DoorContext): number | Fault {
+  const { action, timeoutMs, lateness } = request
+  const late = action.kind === 'get' ? undefined : silenceRefusal(state, incoming, timeoutMs, lateness)
+  if (late !== undefined) return late
+  const deadlineMs = incoming.startedMs + (timeoutMs || state.args.requestTimeoutMs)
+  if (lateness?.deadlineWallMs === undefined) return deadlineMs
+  const leftMs = msUntil(lateness.deadlineWallMs, context.wallMs())
+  return isFault(leftMs) ? leftMs : Math.min(deadlineMs, context.recently() + leftMs)
+}
+
+/** A shorter silence takes nothing from the timeout, since the request may be new. @param timeoutMs 0: the door's default */
+export function silenceRefusal({ args }: State, { heldMs }: Incoming, timeoutMs: number, lateness?: Lateness): Fault | undefined {
+  return args.silences?.refusal(Math.max(heldMs, lateness?.heldMs ?? 0), timeoutMs || args.requestTimeoutMs)
 }
 
 /** Subjects without a user need no check: a nats-server admits only those that their sender's grants cover. */
@@ -189,6 +206,7 @@ export function resume(state: State, correlation: number, context: DoorContext, 
   const nowMs = context.now()
   const coordinator = pick(state, pending.request, nowMs, failed)
   if (coordinator === undefined) end(state, pending, noRoute(state), context)
+  else if (nowMs >= pending.deadlineMs && pending.request.action.kind !== 'get') end(state, pending, timedOutAtDoor, context)
   else attempt(state, pending, coordinator, Math.max(1, pending.deadlineMs - nowMs), context)
 }
 

@@ -8,7 +8,7 @@ import { covers } from '../../bus/subjects/subject-pattern.ts'
 import { userPermissions } from '../../bus/subjects/user-permissions.ts'
 import { userInboxes } from '../../bus/subjects/user-subject.ts'
 import type { User } from '../../model/access/user-table.ts'
-import type { DoorConnection } from './connection.ts'
+import { directSid, type DoorConnection } from './connection.ts'
 
 export interface EndpointDoorOptions {
   /** Connection in the application account, with a door's credentials. The caller closes it. */
@@ -105,7 +105,7 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
     const mapped = matched === undefined ? subject : this.#own + subject.slice(cluster.length)
     // Copied, because a stored value would otherwise keep the whole network buffer in memory.
     const data = payload.length === 0 ? nothing : Buffer.from(payload)
-    listener.callback(null, new WireMessage(0, mapped, reply, data, headers, connection))
+    listener.callback(null, new WireMessage(directSid, mapped, reply, data, headers, connection))
     return true
   }
 }

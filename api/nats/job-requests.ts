@@ -7,7 +7,7 @@ import { idSource } from '../jobs/job-records.ts'
 import { type JobServicePorts, serveJobRequest } from '../jobs/job-service.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
-import { begin, nextCorrelation, refuse, succeed, userRefusal } from './door-requests.ts'
+import { begin, nextCorrelation, refuse, silenceRefusal, succeed, userRefusal } from './door-requests.ts'
 import { header, textReply } from './kv-reply.ts'
 import { type Given, givenBy, type KvAction, nothingGiven, unusedHeaderFault } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
@@ -21,6 +21,8 @@ import { sessionHeader } from './session-requests.ts'
 export function serveJobs(state: State, incoming: Incoming, context: DoorContext): void {
   const given = termsOf(state, incoming)
   if (isFault(given)) return refuse(state, incoming, given, context)
+  const late = silenceRefusal(state, incoming, given.options.timeoutMs, given.lateness)
+  if (late !== undefined) return refuse(state, incoming, late, context)
   const end = (answer: () => void): void =>
     addStep(state, context, () => {
       state.jobRequests--
@@ -65,13 +67,13 @@ function termsOf(state: State, { about, headers, reply }: Incoming): Given | Fau
 }
 
 function portsOf(state: State, incoming: Incoming, given: Given, context: DoorContext): JobServicePorts {
-  const { traceparent, tracestate } = given
+  const { lateness, traceparent, tracestate } = given
   const send = <Reply extends Got | Written>(action: KvAction, options: QuorumOptions, timeoutMs: number) =>
     new Promise<Reply>((resolve, reject) => {
       const take = (reply: StoreReply): void =>
         reply.kind === 'refused' ? reject(errorOf(reply.fault)) : resolve(reply as Reply)
       addStep(state, context, () => {
-        const request = { action, options, timeoutMs, shows: 0, session: undefined, traceparent, tracestate }
+        const request = { action, options, timeoutMs, lateness, shows: 0, session: undefined, traceparent, tracestate }
         const why = begin(state, request, { ...incoming, startedMs: context.now() }, context, take)
         if (why !== undefined) reject(errorOf(why))
       })

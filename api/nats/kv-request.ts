@@ -13,12 +13,22 @@ import { isEmptyPayload } from '../../model/json-text.ts'
 import { bytesType } from '../json-value.ts'
 import { keyBytesOf, type KeyEncoding, keyEncodings } from '../key-text.ts'
 import { badParameter, oneOf, OptionsReader } from '../request-options.ts'
+import { deadlineHeader, deadlineOf } from '../late/caller-deadline.ts'
+import { heldHeader } from './connection.ts'
 
 /** Headers of a message: each name with its values. */
 export type HeaderEntries = Iterable<readonly [string, readonly string[]]>
 
 export type KvAction =
   { readonly kind: 'get'; readonly key: Key } | ({ readonly kind: 'put' } & PutOf) | ({ readonly kind: 'delete' } & DeleteOf)
+
+/** What the headers say about the age of a request. */
+export interface Lateness {
+  /** `Carillon-Deadline` */
+  readonly deadlineWallMs?: number
+  /** See `heldHeader`. */
+  readonly heldMs?: number
+}
 
 export interface KvRequest {
   /** The user named in the subject, if any. */
@@ -27,6 +37,7 @@ export interface KvRequest {
   readonly options: QuorumOptions
   /** Timeout in milliseconds; 0: the door's default. */
   readonly timeoutMs: number
+  readonly lateness: Lateness | undefined
   readonly shows: Shown
   /** What the client has written and read before, if the request has a session token. */
   readonly session: Session | undefined
@@ -90,6 +101,7 @@ export function kvRequestOf(
     action: withMessageId(action, given.messageId),
     options: given.options.optionsOf(kind),
     timeoutMs: given.options.timeoutMs,
+    lateness: given.lateness,
     shows: given.shows,
     session: given.session,
     traceparent: given.traceparent,
@@ -111,6 +123,7 @@ export function withMessageId(action: KvAction, messageId: string, index?: numbe
 /** What the headers of a request say. */
 export interface Given {
   readonly options: OptionsReader
+  readonly lateness: Lateness | undefined
   readonly key: string | undefined
   readonly context: CausalContext | undefined
   readonly ifMatch: string
@@ -127,8 +140,10 @@ export interface Given {
   readonly tracestate: string | undefined
 }
 
-export const nothingGiven: Given = Object.freeze({
+function blankGiven(): { -readonly [Name in keyof Given]: Given[Name] } {
+ return {
   options: new OptionsReader(),
+  lateness: undefined,
   key: undefined,
   context: undefined,
   ifMatch: '',
@@ -140,69 +155,74 @@ export const nothingGiven: Given = Object.freeze({
   session: undefined,
   traceparent: undefined,
   tracestate: undefined
-})
+}
+}
+
+export const nothingGiven: Given = Object.freeze(blankGiven())
 
 export function givenBy(headers: HeaderEntries, operation: KvOperation): Given | Fault {
-  const options = new OptionsReader()
-  let key: string | undefined
-  let context: CausalContext | undefined
-  let ifMatch = ''
-  let isCreate = false
-  let messageId = ''
-  let contentType = bytesType
-  let shows: Shown = 0
-  let encoding: KeyEncoding = 'utf8'
-  let session: Session | undefined
-  let traceparent: string | undefined
-  let tracestate: string | undefined
+  const given = blankGiven()
   for (const [name, values] of headers) {
     const lower = name.toLowerCase()
-    if (lower === 'content-type') contentType = values[0] ?? bytesType
-    else if (lower === 'traceparent') traceparent = values[0]
-    else if (lower === 'tracestate') tracestate = values.join(',')
-    else if (lower === 'nats-msg-id') messageId = values[0] ?? ''
+    if (lower === 'content-type') given.contentType = values[0] ?? bytesType
+    else if (lower === 'traceparent') given.traceparent = values[0]
+    else if (lower === 'tracestate') given.tracestate = values.join(',')
+    else if (lower === 'nats-msg-id') given.messageId = values[0] ?? ''
+    else if (lower === heldHeader) given.lateness = { heldMs: Number(values[0]) || 0, ...given.lateness }
     if (!isForDoor(lower)) continue
     const value = values[0] ?? ''
     if (values.length > 1)
       return fault('bad_request', `the header ${lower.slice(0, 64)} is given ${values.length} times: give it once`)
     if (lower === keyName) {
-      key = value
+      given.key = value
+    } else if (lower === deadlineHeader) {
+      const deadlineWallMs = deadlineOf(value)
+      if (isFault(deadlineWallMs)) return deadlineWallMs
+      given.lateness = { deadlineWallMs, ...given.lateness }
     } else if (lower === 'if-none-match') {
       if (value !== '*') return badParameter(name, value, '*, since only HTTP takes ETags here')
-      isCreate = true
+      given.isCreate = true
     } else if (lower === 'carillon-context') {
       if (operation === 'get') continue
       const decoded = decodeContext(value)
       if (isFault(decoded)) return decoded
-      context = decoded
+      given.context = decoded
     } else if (lower === 'carillon-if-match' || lower === 'if-match') {
-      if (!/^(?:\*|"?[0-9a-f]{1,14}"?)$/.test(value) || (ifMatch !== '' && ifMatch !== value.replaceAll('"', '')))
+      if (!/^(?:\*|"?[0-9a-f]{1,14}"?)$/.test(value) || (given.ifMatch !== '' && given.ifMatch !== value.replaceAll('"', '')))
         return badParameter(name, value, 'one Carillon-ETag of this key, or *')
-      ifMatch = value.replaceAll('"', '')
+      given.ifMatch = value.replaceAll('"', '')
     } else if (lower === 'carillon-accept') {
-      const sibling = /^sibling=(\d{1,4})$/.exec(value)?.[1]
-      if (sibling === undefined && value !== 'siblings' && value !== 'newest')
-        return badParameter(name, value, 'siblings, newest, or sibling= with a number from 0')
-      shows = value === 'siblings' ? 'siblings' : Number(sibling ?? 0)
+      const parsed = shownBy(name, value)
+      if (isFault(parsed)) return parsed
+      given.shows = parsed
     } else if (lower === 'carillon-encoding' && operation === 'batch') {
-      const given = oneOf(name, value, keyEncodings)
-      if (isFault(given)) return given
-      encoding = given
+      const parsed = oneOf(name, value, keyEncodings)
+      if (isFault(parsed)) return parsed
+      given.encoding = parsed
     } else if (lower === 'carillon-session') {
-      if (value.length === 0 || value.length > sessionCharactersMax)
-        return badParameter(name, value, `1 to ${sessionCharactersMax} characters`)
-      const given = sessionOf(value)
-      if (isFault(given)) return given
-      session = given
+      const parsed = sessionIn(name, value)
+      if (isFault(parsed)) return parsed
+      given.session = parsed
     } else {
-      const taken = lower.startsWith(prefix) && options.take(lower.slice(prefix.length), value, name)
+      const taken = lower.startsWith(prefix) && given.options.take(lower.slice(prefix.length), value, name)
       if (taken !== true) return taken === false ? unknownHeader(name) : taken
     }
   }
   const max = limits.contentTypeCharactersMax
-  if (contentType.length > max || !ascii.test(contentType))
-    return badParameter('Content-Type', contentType, `1 to ${max} printable ASCII characters`)
-  return { options, key, context, ifMatch, isCreate, contentType, shows, messageId, encoding, session, traceparent, tracestate }
+  if (given.contentType.length > max || !ascii.test(given.contentType))
+    return badParameter('Content-Type', given.contentType, `1 to ${max} printable ASCII characters`)
+  return given
+}
+
+function sessionIn(name: string, value: string): Session | Fault {
+  const fits = value.length > 0 && value.length <= sessionCharactersMax
+  return fits ? sessionOf(value) : badParameter(name, value, `1 to ${sessionCharactersMax} characters`)
+}
+
+function shownBy(name: string, value: string): Shown | Fault {
+  if (value === 'siblings') return value
+  const sibling = value === 'newest' ? '0' : /^sibling=(\d{1,4})$/.exec(value)?.[1]
+  return sibling === undefined ? badParameter(name, value, 'siblings, newest, or sibling= with a number from 0') : Number(sibling)
 }
 
 /** Whether a header is meant for the store. All others belong to the application or its libraries. */
@@ -215,11 +235,11 @@ function unknownHeader(name: string): Fault {
   return fault('bad_request', `the header ${JSON.stringify(name.slice(0, 64))} is unknown: ${remedy}`)
 }
 
-/** For requests that have all their terms in the payload. Clients may send the session and their timeout with every request. */
+/** For requests that have all their terms in the payload. Clients may send session, timeout and deadline with any. */
 export function unusedHeaderFault(headers: HeaderEntries | undefined): Fault | undefined {
   for (const [name] of headers ?? []) {
     const lower = name.toLowerCase()
-    if (isForDoor(lower) && lower !== 'carillon-session' && lower !== 'carillon-timeout')
+    if (isForDoor(lower) && lower !== 'carillon-session' && lower !== 'carillon-timeout' && lower !== deadlineHeader)
       return fault('bad_request', `the header ${name.slice(0, 64)} has no effect on this request: use a member of the payload`)
   }
   return undefined

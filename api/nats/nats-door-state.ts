@@ -24,6 +24,7 @@ import type { DoorConnection, Incoming } from './connection.ts'
 import type { KvRequest } from './kv-request.ts'
 import type { RequestQueue } from './request-queue.ts'
 import { EndpointFigures, type ServiceIdentity, type ServiceVerb } from './service.ts'
+import type { Silences } from '../late/silences.ts'
 
 export interface NatsDoorArguments {
   /** Connection in the application account, with the door's own credentials. Its creator closes it. */
@@ -40,6 +41,8 @@ export interface NatsDoorArguments {
   readonly clients: LoadCounts
   /** Trace contexts of requests; undefined: they are ignored. */
   readonly traces?: DoorTraces | undefined
+  /** Undefined: writes begin however long they were held up. */
+  readonly silences?: Silences | undefined
   /** What a user may do; undefined if no user has this name. */
   accessOf?(user: string): Access | undefined
   /** Whether any client may be a user. Default: false. */

@@ -14,7 +14,7 @@ import { clientOf, lost, missed, publish, resume, refuse, replied, tick } from '
 import { Routes } from '../client/requests/routes.ts'
 import { runJobStep } from './job-requests.ts'
 import { faultReply, header, textReply } from './kv-reply.ts'
-import { RequestQueue } from './request-queue.ts'
+import { heldMsOf, RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
 import { serviceReply, serviceVerbs } from './service.ts'
 
@@ -126,15 +126,17 @@ export function natsDoorSpec(args: NatsDoorArguments, name = 'nats-door'): Actor
  * Messages go through the door's own mailbox. So a bug ends one incarnation of the door, but not the reader of the connection.
  */
 function subscribe(state: State, context: DoorContext): void {
-  const { connection, cluster, requestPrefix } = state.args
-  const kv = (error: Error | null, subject: string, message: Msg): void => {
+  const { connection, cluster, requestPrefix, silences } = state.args
+  const kv = (error: Error | null, subject: string, message: Msg, absent?: string): void => {
     if (error !== null) return context.log.warn({ error: error.message }, 'a subscription of the NATS door failed')
     const { data } = message
     const sent = headersOf(message)
     const isMalformed = sent !== undefined && isFault(sent)
     const reply = replySubject(cluster, message.reply)
     const about = parseKvSubject(cluster, subject)
-    const incoming = { subject, about, headers: isMalformed ? undefined : sent, data, reply, startedMs: context.now() }
+    const startedMs = context.now()
+    const heldMs = heldMsOf(silences, message, absent, startedMs)
+    const incoming = { subject, about, headers: isMalformed ? undefined : sent, data, reply, startedMs, heldMs }
     clientOf(state, reply).add(1, data.length)
     state.entered.add()
     const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)
@@ -152,7 +154,7 @@ function subscribe(state: State, context: DoorContext): void {
   const rings = new RequestQueue({ ...place, kind: 'ring', take: (error, _, message) => ring(error, message) })
   // Requests for the ring are answered even before it is known. Until then, other requests are better served by another host.
   rings.open()
-  state.queues.push(rings, new RequestQueue({ ...place, kind: 'kv', take: kv }))
+  state.queues.push(rings, new RequestQueue({ ...place, kind: 'kv', silences, take: kv }))
   for (const verb of serviceVerbs) {
     for (const subject of serviceSubjects(verb, state.identity.name, state.identity.id)) {
       state.subscriptions.push(

@@ -9,7 +9,8 @@ import {
   type RequestKind,
   requestWildcard
 } from '../../bus/subjects/subject.ts'
-import type { DoorConnection } from './connection.ts'
+import { directSid, type DoorConnection } from './connection.ts'
+import type { Silences } from '../late/silences.ts'
 
 /**
  * Number of subscriptions that all hosts together hold in place of a host that does not answer. A nats-server distributes
@@ -30,8 +31,17 @@ export interface RequestQueueOptions {
   /** Name of this host. */
   readonly host: string
   readonly kind: RequestKind
-  /** @param subject the subject that the application used */
-  take(error: Error | null, subject: string, message: Msg): void
+  /** Undefined if the requests do no harm when they are late. */
+  readonly silences?: Silences | undefined
+  /** @param subject the subject that the application used @param absent the host in whose place the request is taken */
+  take(error: Error | null, subject: string, message: Msg, absent?: string): void
+}
+
+/** Call for each request as it is taken. @returns how long a silence may have held it up */
+export function heldMsOf(silences: Silences | undefined, { sid }: Msg, absent: string | undefined, nowMs: number): number {
+  if (silences === undefined) return 0
+  const heldMs = (sid === directSid ? silences.thread : silences.server).passed(nowMs)
+  return absent === undefined ? heldMs : Math.max(heldMs, silences.passedAbsent(absent, nowMs))
 }
 
 /**
@@ -52,6 +62,7 @@ export class RequestQueue {
   #hasRelay = false
   /** Work since the last report; the next is due at 1. */
   #progress = 0
+  #isEnding = false
 
   constructor(options: RequestQueueOptions) {
     this.#options = options
@@ -67,7 +78,8 @@ export class RequestQueue {
    * knows no replicas before that.
    */
   follow({ hosts }: Pick<RingView, 'hosts'>): void {
-    const { connection, requestPrefix, host, kind } = this.#options
+    const { connection, requestPrefix, host, kind, silences } = this.#options
+    silences?.follow({ hosts }, host)
     this.open()
     this.#subscribeOnce(ownRequests(requestPrefix, host))
     this.#presence ??= connection.subscribe(presenceSubject(requestPrefix, host, kind), {
@@ -84,21 +96,32 @@ export class RequestQueue {
       void drained(subscriptions)
     }
     const shares = Math.ceil(standInShares / Math.max(1, hosts.length - away.length))
-    for (const name of names) {
-      if (!this.#standIns.has(name))
-        this.#standIns.set(
-          name,
-          Array.from({ length: shares }, () => this.#subscribe(name))
-        )
+    if (away.length > 0) this.#standIn(requestPrefix, shares)
+    for (const { name } of away) this.#standIn(ownRequests(requestPrefix, name), shares, name)
+  }
+
+  /** If the absent host's server is frozen, its old requests are left to that host, which alone knows when the silence began. */
+  #standIn(name: string, shares: number, absent?: string): void {
+    if (this.#standIns.has(name)) return
+    const subscriptions: HostSubscription[] = []
+    this.#standIns.set(name, subscriptions)
+    const subscribe = (): void => {
+      if (this.#isEnding || this.#standIns.get(name) !== subscriptions) return
+      while (subscriptions.length < shares) subscriptions.push(this.#subscribe(name, absent))
     }
+    const emptied = absent === undefined ? undefined : this.#options.silences?.emptied(absent)
+    if (emptied === undefined) subscribe()
+    else void emptied.then(subscribe)
   }
 
   /** Stops accepting new requests. Those already on their way still arrive. */
   async drain(): Promise<void> {
+    this.#isEnding = true
     await drained(this.#all())
   }
 
   close(): void {
+    this.#isEnding = true
     for (const subscription of this.#all()) subscription.unsubscribe()
   }
 
@@ -111,13 +134,13 @@ export class RequestQueue {
     if (!this.#standing.has(name)) this.#standing.set(name, [this.#subscribe(name)])
   }
 
-  #subscribe(name: string): HostSubscription {
+  #subscribe(name: string, absent?: string): HostSubscription {
     const { cluster, connection, requestPrefix, kind, take } = this.#options
     return connection.subscribe(requestWildcard(name, kind), {
       queue: requestGroup(cluster, requestPrefix, kind),
       callback: (error, message) => {
         if (error !== null) return take(error, '', message)
-        take(null, cluster + message.subject.slice(name.length), message)
+        take(null, cluster + message.subject.slice(name.length), message, absent)
         if (this.#hasRelay) this.#noteProgress(message)
       }
     })

@@ -16,9 +16,10 @@ import { isFault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
-import { headersOf } from './connection.ts'
+import { headersOf, heldHeader } from './connection.ts'
 import { faultReply, sendReply } from './kv-reply.ts'
 import { standInShares } from './request-queue.ts'
+import type { Pulse } from '../late/pulse.ts'
 
 export interface RequestRelayOptions {
   /** Connection in the application account, with a door's credentials. The caller closes it. */
@@ -30,6 +31,8 @@ export interface RequestRelayOptions {
   readonly host: string
   /** Kinds of requests that are forwarded, always together: those that the same threads serve. */
   readonly kinds: readonly RequestKind[]
+  /** Measures the silences of the connection. The host that gets a request has not seen them. */
+  readonly pulse?: Pulse
   readonly log: Log
   readonly metrics: Metrics
 }
@@ -168,6 +171,8 @@ export class RequestRelay {
         : this.#targetPrefixes[Math.floor(Math.random() * this.#targetPrefixes.length)]
     const marked = headers ?? emptyHeaders()
     marked.set(forwardedHeader, host)
+    const heldMs = Math.floor(this.#options.pulse?.passed(performance.now()) ?? 0)
+    if (heldMs > Number(marked.get(heldHeader))) marked.set(heldHeader, String(heldMs))
     try {
       connection.publish((prefix ?? this.#anyHost) + request, data, { reply, headers: marked })
     } catch (error) {

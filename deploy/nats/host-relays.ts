@@ -2,10 +2,12 @@ import type { HostConnection } from '../../bus/nats/host-connection.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
 import type { Log } from '../../runtime/log.ts'
 import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
-import { doorConnection } from '../threads/door-connection.ts'
+import { doorConnection, serverBehind } from '../threads/door-connection.ts'
 import { requestPrefixOf } from './host-gateway.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import type { CommonSettings } from '../threads/thread-settings.ts'
+import { Pulse } from '../../api/late/pulse.ts'
+import { backgroundClock } from '../../runtime/time/system-clock.ts'
 
 /**
  * Forwards requests of NATS clients while the host's threads do not accept any. It runs in the main thread, which outlives them.
@@ -49,8 +51,11 @@ export class HostRelays {
     const connection = await doorConnection(settings, `carillon relay ${name}`)
     if (this.#isClosed) return await connection.close()
     this.#connection = connection
+    const pulse = new Pulse(backgroundClock, serverBehind(connection))
+    pulse.start()
+    void connection.closed().then(() => pulse.stop())
     const place = { connection, cluster, requestPrefix: requestPrefixOf(settings.host), host: name, log, metrics: this.#metrics }
-    this.#data = new RequestRelay({ ...place, kinds: ['kv', 'ring'] })
-    this.#api = new RequestRelay({ ...place, kinds: ['admin'] })
+    this.#data = new RequestRelay({ ...place, pulse, kinds: ['kv', 'ring'] })
+    this.#api = new RequestRelay({ ...place, pulse, kinds: ['admin'] })
   }
 }

@@ -32,7 +32,7 @@ export async function keyPort(
   settings: DataThreadSettings,
   actorsBus: Bus,
   log: Log,
-  parts: Pick<HttpOptions, 'gate' | 'audit' | 'metrics' | 'traces'>
+  parts: Pick<HttpOptions, 'gate' | 'audit' | 'metrics' | 'traces' | 'silences'>
 ): Promise<KeyPort> {
   const { host, index, use } = settings
   const own = await threadBus(settings, `api-${index}`, 'a', log)

@@ -8,6 +8,7 @@ import { realWallMs } from '../../../bus/real-time.ts'
 import { SilenceWatch } from '../../../bus/nats/silence-watch.ts'
 import { systemClock } from '../../../runtime/time/system-clock.ts'
 import { timeoutAfter } from '../requests/blocked-time.ts'
+import { withHeaders } from '../../../bus/nats/nats-wire.ts'
 
 export interface ServerCredentials extends NatsLogin {
   /** Name of the connection, by which operators recognize it; default: none. */
@@ -110,12 +111,12 @@ export class ServerConnection {
     this.#nc.publish(subject, payload, { reply })
   }
 
-  async request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Msg> {
+  async request(subject: string, payload: Uint8Array, timeoutMs: number, headers = ''): Promise<Msg> {
     this.#silence?.sent()
     const reply = new Promise<Msg>((resolve, reject) => {
       const timer = timeoutAfter(systemClock, timeoutMs, () => reject(new errors.TimeoutError()))
       this.#nc
-        .request(subject, payload, { timeout: timeoutMs + blockedMsMax })
+        .request(subject, payload, { timeout: timeoutMs + blockedMsMax, ...withHeaders(headers) })
         .finally(() => timer.cancel())
         .then(resolve, reject)
     })
