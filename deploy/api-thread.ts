@@ -1,3 +1,4 @@
+import type { AddressInfo } from 'node:net'
 import type { HostConnection } from '../bus/nats/host-connection.ts'
 import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import type { User } from '../model/access/user-table.ts'
@@ -74,7 +75,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const app = await buildHttp({ ...parts, silences, settings: httpSettings(settings), version: settings.version })
   await app.listen({ host: host.bind, port: settings.httpPort })
   silences.start()
-  const port = app.addresses()[0]?.port ?? settings.httpPort
+  const { port } = app.server.address() as AddressInfo
 
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())

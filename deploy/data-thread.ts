@@ -58,6 +58,7 @@ import { threadTraces } from './traces/thread-traces.ts'
 import { recordLost } from './disk/lost-records.ts'
 import { usableMemory } from './machine/usable-memory.ts'
 import type { Silences } from '../api/late/silences.ts'
+import { UndatedWrites } from '../api/late/undated-writes.ts'
 
 /** The parts of a data thread that have figures of their own. */
 interface ThreadParts {
@@ -142,9 +143,9 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   observeUtilization(metrics, systemClock, 'data', () => dataActivity(system, resources.shared.reader.requests))
   await bus.ready()
   system.start(doors?.tree ?? dataTree(undefined, eventRelaySpec))
-  door?.open(system)
+  doors?.open(system)
   await http?.listen()
-  silences?.start()
+
   let guests: GuestDoor | undefined
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
@@ -216,12 +217,21 @@ async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, u
   const interest = interestOf(settings, seat.name)
   const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)
   const silences = silencesOf(settings, connection, logOf(seat.log, 'nats'), metrics)
-  const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users)
+  const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users, silences)
   return {
     door,
     clients,
     silences,
-    tree: treeOf(settings, requests, connection, interest, users, { clients: door.clients, traces, limits: door.limits, silences }),
+    tree: treeOf(settings, requests, connection, interest, users, {
+      clients: door.clients,
+      traces,
+      limits: door.limits,
+      silences
+    }),
+    open(system: ActorSystem<ThreadResources>): void {
+      door.open(system)
+      silences.start()
+    },
     async close(): Promise<void> {
       await interest?.close()
       await clients.close()
@@ -364,7 +374,8 @@ function clientDoor(
   bus: ThreadBus,
   metrics: Metrics,
   log: Log,
-  users: ThreadUsers
+  users: ThreadUsers,
+  silences: Silences
 ): ClientDoor {
   const { pairBytesMax, requestsPerSecond, bytesPerSecond, requestsInFlight } = host
   const allowance = { requestsPerSecond, bytesPerSecond, requestsInFlight }
@@ -372,7 +383,8 @@ function clientDoor(
   const now = () => systemClock.now()
   const accessOfSender = () => users.accessOfSender(bus.caller)
   const terms = { bus, coordinator: 'coordinator', pairBytesMax, limits, now, log, metrics }
-  return new ClientDoor({ ...terms, accessOfSender, refused: users.refused })
+  const undated = new UndatedWrites(silences, () => 'isViaServer' in bus && bus.isViaServer)
+  return new ClientDoor({ ...terms, undated, accessOfSender, refused: users.refused })
 }
 
 /** @param requests where requests of NATS clients arrive @param connection where events are published */

@@ -51,7 +51,13 @@ function textOf(result: unknown): string {
   return typeof result === 'string' ? result : JSON.stringify(result)
 }
 
-async function resultOf(caller: Omit<Call, 'door' | 'body'>, name: string, payload: Uint8Array, note: Note, lateRefusal?: LateRefusal): Promise<unknown> {
+async function resultOf(
+  caller: Omit<Call, 'door' | 'body'>,
+  name: string,
+  payload: Uint8Array,
+  note: Note,
+  lateRefusal?: LateRefusal
+): Promise<unknown> {
   const { admin, sender } = caller
   const operation = requests.get(name)
   if (operation === undefined) {

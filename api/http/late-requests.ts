@@ -39,7 +39,9 @@ export function refuseLateRequests(app: FastifyInstance, door: KeyDoor, silences
     silences.clock.defer(() => silences.clock.defer(decide))
   }
   app.decorateRequest('leftMs', undefined)
-  app.addHook('preHandler', (request, _reply, done) => (request.routeOptions.url?.startsWith('/api/') ? check(request, done) : done()))
+  app.addHook('preHandler', (request, _reply, done) =>
+    request.routeOptions.url?.startsWith('/api/') ? check(request, done) : done()
+  )
   return check
 }
 

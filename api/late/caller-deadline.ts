@@ -4,7 +4,9 @@ import { badParameter } from '../request-options.ts'
 /** A host cannot see a cut or a proxy that holds a request up. So a caller may say when it stops waiting, by the wall clock. */
 export const deadlineHeader = 'carillon-deadline'
 
-export const timedOutAtDoor = Object.freeze(fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' }))
+export const timedOutAtDoor = Object.freeze(
+  fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
+)
 
 /** @returns milliseconds since 1970 */
 export function deadlineOf(text: string): number | Fault {

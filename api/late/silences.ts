@@ -1,5 +1,4 @@
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import type { ServerProbe } from '../../bus/nats/server-probe.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
@@ -17,7 +16,7 @@ export interface SilencesOptions {
   /** The nats-server from which the thread's doors get requests. */
   readonly server: Pinged
   /** Connects to the nats-server of another host. @returns undefined if it has none of its own. */
-  probe(host: HostView): Pick<ServerProbe, 'ping' | 'close' | 'closed'> | undefined
+  probe(host: HostView): (Pinged & { readonly closed: Promise<void>; close(): void }) | undefined
   readonly log: Log
   readonly metrics: Metrics
 }
@@ -71,7 +70,10 @@ export class Silences {
     if (heldMs < timeoutMs) return undefined
     const nowMs = this.clock.now()
     if (nowMs - this.#refusedMs > logGapMs)
-      this.#options.log.warn({ silentMs: Math.round(heldMs) }, 'writes may have waited out a silence, and are refused for a moment')
+      this.#options.log.warn(
+        { silentMs: Math.round(heldMs) },
+        'writes may have waited out a silence, and are refused for a moment'
+      )
     this.#refusedMs = nowMs
     this.#refused.add()
     return heldUp

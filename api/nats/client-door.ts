@@ -33,6 +33,10 @@ import { type ClientLimits, clientNameOf } from '../client-limits.ts'
 import { clientRequestOf } from './client-request.ts'
 import { provenCaller } from './group-caller.ts'
 import { keysRefusal, refusalOf } from './request-keys.ts'
+import type { UndatedWrites } from '../late/undated-writes.ts'
+
+type ClientRequest = StoreRequest | PeekRequest | PeekListRequest | HostCheck
+type Timing = Pick<Envelope, 'budgetMs' | 'traceparent' | 'atMs' | 'ageMs'>
 
 export interface ClientDoorOptions {
   /** The thread's bus endpoint in the application account (prefix `c`), not yet listening. Its creator closes it. */
@@ -47,6 +51,8 @@ export interface ClientDoorOptions {
   accessOfSender?(): Access | undefined
   /** Called when a user is denied access to keys. @param inbox where the client awaits replies */
   refused?(user: string, act: string, inbox: string): void
+  /** Undefined: writes of earlier clients begin however long they were held up. */
+  readonly undated?: UndatedWrites
   /** Monotonic milliseconds. */
   now(): number
   readonly log: Log
@@ -62,7 +68,7 @@ export interface ClientDoorOptions {
 export class ClientDoor implements Receiver {
   readonly #bus: Bus
   readonly #pairBytesMax: number
-  readonly #options: Pick<ClientDoorOptions, 'now' | 'refused'>
+  readonly #options: Pick<ClientDoorOptions, 'now' | 'refused' | 'undated'>
   readonly #accessOfSender: () => Access | undefined
   readonly #log: Log
   readonly #coordinatorName: string
@@ -119,7 +125,7 @@ export class ClientDoor implements Receiver {
   // ---- from clients: a receiver
 
   deliver(envelope: Envelope): void {
-    const { message, to, budgetMs, traceparent, atMs, ageMs } = envelope
+    const { message, to } = envelope
     const { replyTo } = message
     if (message.kind === 'pull-changes') return this.#pull(envelope)
     // No reply is sent, since the reply address itself is invalid.
@@ -140,15 +146,28 @@ export class ClientDoor implements Receiver {
         return this.#refuse(replyTo, why)
       }
     }
-    if (request.kind === 'peek-list') {
-      if (this.limits.isAny) return this.#oneByOne(request, envelope)
-      this.#counted.taken.add(request.asked.length)
-    } else this.#counted.taken.add()
+    if (request.kind === 'peek-list' && this.limits.isAny) return this.#oneByOne(request, envelope)
+    if (envelope.ageMs === undefined && (request.kind === 'put' || request.kind === 'delete'))
+      this.#takeUndated(request, envelope, replyTo)
+    else this.#take(request, envelope, replyTo)
+  }
+
+  #takeUndated(request: StoreRequest, { budgetMs, traceparent }: Envelope, replyTo: Ref): void {
+    const atMs = this.#options.now()
+    const take = (late: Fault | undefined): void =>
+      late === undefined ? this.#take(request, { atMs, ageMs: 0, budgetMs, traceparent }, replyTo) : this.#refuse(replyTo, late)
+    const late = this.#options.undated?.refusal(budgetOf(budgetMs), atMs)
+    if (late instanceof Promise) void late.then(take).then(() => this.delivered())
+    else take(late)
+  }
+
+  #take(request: ClientRequest, { budgetMs, traceparent, atMs, ageMs }: Timing, replyTo: Ref): void {
+    this.#counted.taken.add(request.kind === 'peek-list' ? request.asked.length : 1)
     countRequest(request, this.clients.countOf(replyTo.address))
     this.#system?.deliver({
       to: this.#coordinator,
       lane: 'data',
-      budgetMs: budgetMs > 0 ? Math.min(budgetMs, limits.requestTimeoutMsMax) : limits.requestTimeoutMsDefault,
+      budgetMs: budgetOf(budgetMs),
       traceparent: traceparent === undefined || parseTraceparent(traceparent) === undefined ? undefined : traceparent,
       message: request,
       atMs,
@@ -228,6 +247,10 @@ export class ClientDoor implements Receiver {
 
 const removed = fault('unauthorized', 'this user has expired or was removed, or its token was replaced', { outcome: 'refused' })
 
+function budgetOf(givenMs: number): number {
+  return givenMs > 0 ? Math.min(givenMs, limits.requestTimeoutMsMax) : limits.requestTimeoutMsDefault
+}
+
 function idOf({ address, correlation }: Ref): string {
   return `${correlation} ${address}`
 }
@@ -244,7 +267,7 @@ function isReplyAddress(address: Address): boolean {
 }
 
 /** Counts the requests in a message from a TypeScript client. Owners that only confirm a record do not count the get again. */
-function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | HostCheck, load: LoadCount): void {
+function countRequest(request: ClientRequest, load: LoadCount): void {
   switch (request.kind) {
     case 'put':
       return load.add(1, request.value.length)

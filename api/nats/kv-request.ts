@@ -141,21 +141,21 @@ export interface Given {
 }
 
 function blankGiven(): { -readonly [Name in keyof Given]: Given[Name] } {
- return {
-  options: new OptionsReader(),
-  lateness: undefined,
-  key: undefined,
-  context: undefined,
-  ifMatch: '',
-  isCreate: false,
-  contentType: bytesType,
-  shows: 0,
-  messageId: '',
-  encoding: 'utf8',
-  session: undefined,
-  traceparent: undefined,
-  tracestate: undefined
-}
+  return {
+    options: new OptionsReader(),
+    lateness: undefined,
+    key: undefined,
+    context: undefined,
+    ifMatch: '',
+    isCreate: false,
+    contentType: bytesType,
+    shows: 0,
+    messageId: '',
+    encoding: 'utf8',
+    session: undefined,
+    traceparent: undefined,
+    tracestate: undefined
+  }
 }
 
 export const nothingGiven: Given = Object.freeze(blankGiven())

@@ -78,11 +78,6 @@ export class HostConnection {
     return new HostConnection(await openSession(options, '', options.waitForServer ?? false), options)
   }
 
-  /** Identifies the process of the current server, or of the last one while there is none. */
-  get serverId(): string | undefined {
-    return this.#current.serverId
-  }
-
   // ---- as in the library
 
   get info(): NatsConnection['info'] {

@@ -101,6 +101,8 @@ export class NatsBus implements Bus {
   #flush = 0
   /** Name of the user who sent the message that is being delivered; undefined if the sender is not a user. */
   caller: string | undefined = undefined
+  /** Whether that message came from the nats-server, not on a link that this thread has accepted. */
+  isViaServer = false
   #messagesOut = 0
   #batchesOut = 0
   #batchesViaServer = 0
@@ -346,7 +348,7 @@ export class NatsBus implements Bus {
         receiver.lost?.('unreachable', undelivered.to)
         return receiver.unreachable(undelivered.to, undelivered.flush)
       }
-      this.#takeFrame(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined)
+      this.#takeFrame(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined, true)
     } catch (thrown) {
       // This is an error in our own code, not in the data. Thrown from here, it would look like a lost connection.
       queueMicrotask(() => {
@@ -355,12 +357,13 @@ export class NatsBus implements Bus {
     }
   }
 
-  #takeFrame(frame: Uint8Array, exceptOwn: boolean, caller: string | undefined): void {
+  #takeFrame(frame: Uint8Array, exceptOwn: boolean, caller: string | undefined, isViaServer = false): void {
     const receiver = this.#receiver
     if (receiver === undefined) return
     this.#batchesIn++
     this.#bytesIn += frame.length
     this.caller = caller
+    this.isViaServer = isViaServer
     this.#inbox.open(frame, this.#deliver, exceptOwn, caller)
     this.caller = undefined
     receiver.delivered()

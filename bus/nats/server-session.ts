@@ -12,7 +12,6 @@ const routeMsMax = 2_000
 /** The time that a `HostConnection` spends at one server. */
 export class ServerSession {
   readonly nc: NatsConnection
-  readonly serverId: string | undefined
   readonly #signs: LifeSigns
   readonly #subscriptions = new Map<Wanted, Subscription>()
   /** Ends the waits for a pong, which the library leaves pending when a connection closes. */
@@ -25,7 +24,6 @@ export class ServerSession {
   /** @param nc a connection that does not reconnect */
   constructor(nc: NatsConnection) {
     this.nc = nc
-    this.serverId = nc.info?.server_id
     this.#signs = new LifeSigns(nc)
     void nc.closed().then(() => this.#waits.forEach(end => end(new errors.ClosedConnectionError())))
   }

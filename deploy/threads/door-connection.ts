@@ -19,7 +19,7 @@ export function doorConnection(settings: CommonSettings, name: string): Promise<
 
 /** The nats-server at the other end of a connection. */
 export function serverBehind(connection: HostConnection): Pinged {
-  return { ping: () => connection.flush(), identity: () => connection.serverId }
+  return { ping: () => connection.flush(), identity: () => connection.info?.server_id }
 }
 
 /** The silences of a thread whose doors use this connection, not yet started. They are watched until it closes. */

@@ -3,7 +3,7 @@ import { connect, type Msg, type NatsConnection, type SubscriptionOptions } from
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'
-import type { DoorConnection } from '../../api/nats/connection.ts'
+import { type DoorConnection, heldHeader } from '../../api/nats/connection.ts'
 import { RequestQueue } from '../../api/nats/request-queue.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
 import { HostConnection } from '../../bus/nats/host-connection.ts'
@@ -13,6 +13,8 @@ import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
+import { Pulse } from '../../api/late/pulse.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 
 const served = 'b carillon.kv.get.users.alice'
 const place = { cluster: 'carillon', requestPrefix: 'carillon' }
@@ -105,6 +107,24 @@ t.test(
     )
   }
 )
+
+t.test('request relay: a request ends a silence → it is passed on with the length of that silence', async t => {
+  const server = await natsServerFor(t, { name: 'a', servesOwnClients: true })
+  const [connection, client] = [await open(t, server), await open(t, server, false)]
+  const pulse = new Pulse(systemClock, { ping: () => new Promise(() => {}) })
+  const take = (_: unknown, __: string, message: Msg): void => void message.respond(message.headers?.get(heldHeader))
+  for (const queue of [queuesOf(connection, 'b')[1]!, new RequestQueue({ connection, ...place, host: 'b', kind: 'kv', take })])
+    queue.follow(viewOf({ a: 'up', b: 'up' }))
+  const metrics = new MetricRegistry()
+  const relay = new RequestRelay({ connection, ...place, host: 'a', kinds: ['kv', 'ring'], pulse, log: silentLog, metrics })
+  t.teardown(() => relay.close())
+  await relay.hold()
+  const heldMs = async (): Promise<number> => Number([...(await answersOf(client, 1, patientMs)).keys()][0])
+  t.equal(await heldMs(), 0)
+  pulse.start()
+  await until('the silence counts', () => pulse.silentMs(systemClock.now()) >= 300)
+  t.ok((await heldMs()) >= 300)
+})
 
 t.test('request relay: the threads of a host hang → other hosts serve nearly all its requests', async t => {
   const first = await natsServerFor(t, { name: 'a', servesOwnClients: true })

@@ -10,6 +10,7 @@ import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsTls, type ServerTlsFiles, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { folderFor, natsServerFor, peersOf } from './nats-fixture.ts'
+import { ServerProbe } from '../../bus/nats/server-probe.ts'
 
 interface Authority {
   readonly ca: string
@@ -94,6 +95,22 @@ t.test(
     t.notMatch(route, /\+OK|PONG/)
   }
 )
+
+t.test('server probe: a server with TLS and a token → it answers pings; a wrong name or token, or its end → closed', async t => {
+  const authority = await authorityFor(t, ['127.0.0.1'])
+  const server = await natsServerFor(t, {
+    tls: authority.files('127.0.0.1', true),
+    application,
+    routeSecrets: ['between-the-hosts']
+  })
+  const terms = { url: server.url, name: 'a', credentials: application, tls: authority.material('127.0.0.1') }
+  const answers = (probe: ServerProbe) => Promise.race([probe.ping().then(() => true), probe.closed.then(() => false)])
+  const probe = new ServerProbe(terms)
+  t.strictSame([await answers(probe), await answers(probe)], [true, true])
+  t.notOk(await answers(new ServerProbe({ ...terms, name: 'b' })))
+  t.notOk(await answers(new ServerProbe({ ...terms, credentials: undefined })))
+  await Promise.all([server.stop(), probe.closed])
+})
 
 t.test('I25: a server with a certificate for another host → refused, unless the client expects that name', async t => {
   const authority = await authorityFor(t, ['other.example'])

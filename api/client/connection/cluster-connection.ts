@@ -182,7 +182,12 @@ export class ClusterConnection {
     try {
       const leftMs = Math.max(1, timeoutMs - (sentMs - startedMs))
       // After a longer silence, a host refuses changes. The request for the ring has no payload, and changes nothing.
-      message = await connection.request(subject, data, leftMs, data.length === 0 ? '' : `Carillon-Timeout: ${Math.ceil(leftMs)}\r\n`)
+      message = await connection.request(
+        subject,
+        data,
+        leftMs,
+        data.length === 0 ? '' : `Carillon-Timeout: ${Math.ceil(leftMs)}\r\n`
+      )
     } catch (error) {
       throw requestError(error, subject)
     }
