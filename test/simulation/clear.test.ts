@@ -154,6 +154,54 @@ t.test('I34: values that only hints hold → they are cleared too', async t => {
   t.ok(hinted?.kind === 'written' && descends(context, hinted.context), 'the hint cannot bring its value back')
 })
 
+/** Five hosts without repair, and those that do and do not own a key. */
+function aroundKey() {
+  const { cluster, client } = servingCluster({ seed: 2, hosts: 5, threads: 1, partitions })
+  const [key] = keysOf('b', 1) as [Key]
+  const partition = partitionOf(positionOf(key), partitions)
+  client.put('h1', key, 'old', undefined, all)
+  const recordOn = (host: string) =>
+    decodeSiblingsOrEmpty(cluster.machine(host).disk.pairs(partition)?.get(key) ?? new Uint8Array(0))
+  const names = cluster.machines.map(({ name }) => name)
+  const owners = names.filter(name => recordOn(name).versions.length > 0) as [string, string, string]
+  const others = names.filter(name => !owners.includes(name)) as [string, string]
+  const part = (one: string, other: string): void => {
+    cluster.network.cut(one, other)
+    cluster.network.cut(other, one)
+  }
+  return { cluster, client, key, owners, others, recordOn, part }
+}
+
+for (const reach of ['no owner', 'only an owner that takes no part'])
+  t.test(`I34: a fallback with a hint reaches ${reach} → the clear fails until it reaches another`, async t => {
+    const { cluster, client, key, owners, others, recordOn, part } = aroundKey()
+    const [fallback, driver] = others
+    cluster.network.partition([owners, others])
+    wait(cluster, 12_000)
+    const hinted = client.put(fallback, key, 'hinted')
+    fits(t, hinted, { kind: 'written', strength: 'sloppy' })
+    cluster.network.heal()
+    for (const owner of owners) part(owner, owner === owners[0] && reach !== 'no owner' ? driver : fallback)
+    wait(cluster, 12_000)
+    t.match(String(clear(cluster, 'b', driver)), `${fallback} could not delete its keys`)
+    cluster.network.mend(fallback, owners[1])
+    cluster.network.mend(owners[1], fallback)
+    wait(cluster, 12_000)
+    t.equal(clear(cluster, 'b', driver), 1)
+    const { context, versions } = recordOn(owners[1])
+    fits(t, versions, [{ tombstone: true }])
+    t.ok(hinted?.kind === 'written' && descends(context, hinted.context))
+  })
+
+t.test('I34: an owner is away, and the only one with a tombstone does not reach the third → the clear fails', async t => {
+  const { cluster, client, key, owners, others, part } = aroundKey()
+  cluster.kill(owners[0], false)
+  part(owners[1], owners[2])
+  wait(cluster, 12_000)
+  fits(t, client.delete(owners[1], key), { kind: 'written' })
+  t.match(String(clear(cluster, 'b', others[0])), 'could not delete its keys')
+})
+
 t.test('I34: the orders of an abandoned clear arrive after another has answered → later writes stay', async t => {
   const { cluster, client } = servingCluster({ seed: 3, hosts: 3, threads: 1, partitions })
   const buckets = {

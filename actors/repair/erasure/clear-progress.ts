@@ -92,7 +92,15 @@ export function clearStep(
     return { removesProperties: true, orders: [], after: () => ({ ...progress, pass: 0, terms: '', version: 0 }) }
   const hosts = rings.flatMap(ring => ring.hosts)
   const slowHosts = hosts.flatMap(({ uid, isBypassed }) => (isBypassed === true && !progress.away.includes(uid) ? uid : []))
-  const order = { keys, type, version, epoch: epochOfAll(view), isShortOfHosts: progress.away.length > 0, slowHosts }
+  const order = {
+    keys,
+    type,
+    version,
+    epoch: epochOfAll(view),
+    isShortOfHosts: progress.away.length > 0,
+    away: progress.away,
+    slowHosts
+  }
   return stepOfPass(progress, order, hosts)
 }
 

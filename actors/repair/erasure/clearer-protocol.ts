@@ -28,6 +28,8 @@ export interface ClearOrder {
   readonly epoch: string
   /** Whether some hosts take no part. They may hold a value whose delete only this replica knows, so deletes are sent again. */
   readonly isShortOfHosts: boolean
+  /** Uids of those hosts. A thread may think otherwise of who is away. Releases up to 0.8.0 do not send them. */
+  readonly away?: readonly number[]
   /** Uids of the bypassed hosts that take part, since the clear cannot do without them. Releases up to 0.5.0 bypass no host. */
   readonly slowHosts?: readonly number[]
   /** From the last reply. If it is 0 or unknown, the pass begins. */

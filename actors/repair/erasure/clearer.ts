@@ -340,6 +340,23 @@ function reachableOwners({ order, view, properties }: Terms, partition: number, 
   )
 }
 
+function takesPart({ uid }: HostView, { away = [] }: ClearOrder): boolean {
+  return !away.includes(uid)
+}
+
+/**
+ * The owners to which a record is delivered. Only those that take part will delete it, and the order says which do. If this host
+ * takes them for unreachable, it has to try all the same, so that the step fails unless they have the record.
+ */
+function takersOf(terms: Terms, partition: number, self: string): readonly HostView[] {
+  const { order, view, properties } = terms
+  const owners = ownersOf(view, partition, properties.n).filter(owner => takesPart(owner, order))
+  // Any of them may answer a read together with a host that is away, so each needs the tombstone. One is enough for a hint.
+  if (order.pass !== 'hints' && order.away !== undefined) return owners
+  const reachable = reachableOwners(terms, partition, self).filter(owner => owners.includes(owner))
+  return reachable.length > 0 ? reachable : owners
+}
+
 /** The other owners, if a `TombstoneList` can do all that a coordinator would. */
 function listedOwners(terms: Terms, partition: number, self: string): readonly HostView[] | undefined {
   const { order, view, properties } = terms
@@ -359,7 +376,9 @@ function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext)
   const range = rangeOfPrefix(keys)
   if (pass !== 'hints') {
     const isOwn = (partition: number): boolean => {
-      const rank = reachableOwners(terms, partition, host).findIndex(({ name }) => name === host)
+      const rank = reachableOwners(terms, partition, host)
+        .filter(owner => takesPart(owner, terms.order))
+        .findIndex(({ name }) => name === host)
       return pass === 'first' ? rank === 0 : rank >= 0
     }
     return [{ partitions: all.filter(isOwn), range }]
@@ -398,7 +417,7 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   job.foundBytes += record.length
   if (order.pass === 'hints' || (!isLeft && order.type !== 'consistent')) {
     const isHint = order.pass === 'hints'
-    const takers = new Set(reachableOwners(job, partition, context.host))
+    const takers = new Set(takersOf(job, partition, context.host))
     for (const owner of takers)
       if (isHint || owner.name !== context.host)
         found.push({ action: 'deliver', key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner, takers })
