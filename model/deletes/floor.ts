@@ -1,6 +1,7 @@
 import { descends as hasSeenAll, covers as isSeen } from '../causal-context.ts'
 import { hasBallot } from '../consistent/ballot.ts'
 import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
+import { isPlainVersion } from '../versions/version-family.ts'
 import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
 import { reached } from '../rare-branches.ts'
 
@@ -94,23 +95,55 @@ export interface FloorAnswer {
 
 /**
  * The merged answers of the replicas, without versions that one of them has purged. This hides an old value on a disk that was
- * rolled back.
+ * rolled back, and a tombstone on a replica that has missed its purge.
  * @param merged the merge of all answers
  * @returns `merged` itself if nothing is left out
  */
 export function withoutPurged(merged: Siblings, answers: readonly FloorAnswer[]): Siblings {
   const versions = merged.versions.filter(version => version.tombstone || !isPurged(version, answers))
-  if (versions.length === merged.versions.length) return merged
+  if (versions.length === merged.versions.length) return withoutPurgedDeletes(merged, answers)
   reached('a floor hides a value from a read')
-  return { context: merged.context, versions }
+  return withoutPurgedDeletes({ context: merged.context, versions }, answers)
 }
 
-function isPurged({ vnode, counter }: Sibling, answers: readonly FloorAnswer[]): boolean {
-  const holds = ({ siblings }: FloorAnswer) => hasVersion(siblings, { vnode, counter })
-  return answers.some(({ siblings, floor }) => {
-    if (floor === undefined || !covers(floor, vnode, counter) || isSeen(siblings.context, vnode, counter)) return false
-    return !answers.some(other => other.floor !== undefined && holds(other) && descends(other.floor, floor))
-  })
+function isPurged(value: Sibling, answers: readonly FloorAnswer[]): boolean {
+  const isHeldUnder = (floor: Floor): boolean =>
+    answers.some(other => other.floor !== undefined && hasVersion(other.siblings, value) && descends(other.floor, floor))
+  return answers.some(answer => hasForgotten(answer, value) && !isHeldUnder(answer.floor!))
+}
+
+/** Whether the replica has purged the version, or lost it. */
+function hasForgotten({ siblings, floor }: FloorAnswer, { vnode, counter }: Sibling): boolean {
+  return floor !== undefined && covers(floor, vnode, counter) && !isSeen(siblings.context, vnode, counter)
+}
+
+/**
+ * The part of `withoutPurged` that may be stored, since an exchange has the same result: see `admitted`. The floor of the
+ * tombstone's holder does not count, because all owners have the floor before the first one purges.
+ */
+export function withoutPurgedDeletes(merged: Siblings, answers: readonly FloorAnswer[]): Siblings {
+  // A replica that has forgotten a value too has lost its record, and a tombstone may be there to hide that value.
+  const isIntact = (answer: FloorAnswer): boolean =>
+    merged.versions.every(version => version.tombstone || !hasForgotten(answer, version))
+  return withoutDeletes(merged, tombstone => answers.some(answer => hasForgotten(answer, tombstone) && isIntact(answer)))
+}
+
+/** The merge of `records`, without the tombstones of those that only wait for their purge. */
+export function withoutPurgeable(merged: Siblings, records: readonly Siblings[], floor: Floor): Siblings {
+  return withoutDeletes(merged, tombstone =>
+    records.every(record => !hasVersion(record, tombstone) || isPurgeable(floor, record))
+  )
+}
+
+/**
+ * A value that is written after a purge cannot have seen the tombstone. So the two look concurrent, and the adapters would let the
+ * delete win. The context stays, so that nothing returns that the tombstone has replaced.
+ * @returns `merged` itself if nothing is left out
+ */
+function withoutDeletes(merged: Siblings, isObsolete: (tombstone: Sibling) => boolean): Siblings {
+  if (merged.versions.every(({ tombstone }) => tombstone) || !merged.versions.every(isPlainVersion)) return merged
+  const versions = merged.versions.filter(version => !version.tombstone || !isObsolete(version))
+  return versions.length === merged.versions.length ? merged : { context: merged.context, versions }
 }
 
 /** The statement of one owner, taken before and after all hosts were asked which vnode ids still mint. */

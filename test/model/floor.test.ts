@@ -8,6 +8,7 @@ import {
   provenFloor,
   stripped,
   unsettledIn,
+  withoutPurgeable,
   withoutPurged
 } from '../../model/deletes/floor.ts'
 import { hasVersion, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
@@ -308,3 +309,32 @@ t.test(
     }
   }
 )
+
+t.test('read: a replica has purged a tombstone that is beside a value → omitted, unless it has lost that value too', async t => {
+  const [deleted, next] = [tombstone(3, 4), version(5, 2)]
+  const both = siblings([deleted, next], [3, 4, 5, 2, 8, 1])
+  const readWith = (other: Sibling[], floor: VersionVector, held = both): Siblings =>
+    withoutPurged(held, [
+      { siblings: held, floor },
+      { siblings: siblings(other), floor }
+    ])
+  const shown = { context: both.context, versions: [next] }
+  t.strictSame(readWith([next], [3, 4]), shown)
+  t.strictSame(readWith([next], [3, 4, 5, 2]), shown)
+  t.strictSame(readWith([], [3, 4]), shown, 'the replica has missed the value')
+  t.equal(readWith([next], [3, 3]), both, 'the replica has missed the delete')
+  t.equal(readWith([deleted, next], [3, 4, 5, 2]), both)
+  t.equal(readWith([], [3, 4, 5, 2]), both)
+  t.equal(readWith([version(8, 1)], [3, 4, 5, 2]), both)
+  const voted = siblings([votedValue, promise])
+  t.equal(readWith([votedValue], [7, 2], voted), voted)
+})
+
+t.test('merge: a covered tombstone meets a value → dropped only if its record could have been purged', async t => {
+  const [deleted, next] = [siblings([tombstone(3, 4)], [3, 4, 8, 1]), siblings([version(5, 2)])]
+  const both = merge(deleted, next)
+  t.strictSame(withoutPurgeable(both, [deleted, next], [3, 4, 8, 1]), { context: both.context, versions: next.versions })
+  t.equal(withoutPurgeable(both, [deleted, next], [3, 4]), both)
+  for (const late of [deleted, next]) t.equal(withoutPurgeable(both, [both, late], [3, 4, 5, 2, 8, 1]), both)
+  t.equal(withoutPurgeable(deleted, [deleted, deleted], [3, 4, 8, 1]), deleted)
+})

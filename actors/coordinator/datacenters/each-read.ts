@@ -1,4 +1,5 @@
 import { refTo, type UndeliveredReason } from '../../../bus/bus.ts'
+import { withoutPurgeable } from '../../../model/deletes/floor.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { mergeBy } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -137,15 +138,7 @@ class EachRead implements RequestInFlight, GetConsumer {
     const ours = this.#ours
     if (this.#isAnswered || ours === undefined || this.#theirs.includes(undefined)) return
     this.#end(state)
-    const { resolver } = this.#routed.route.properties
-    let { siblings } = ours
-    for (const their of this.#theirs) {
-      if (their === undefined || their.siblings.length === 0) continue
-      siblings =
-        siblings.length === 0
-          ? their.siblings
-          : encodeSiblings(mergeBy(resolver, decodeSiblings(siblings), decodeSiblings(their.siblings)))
-    }
+    const siblings = this.#mergedBytes(ours)
     const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
     const result = { hasSloppyDatacenter: this.#theirs.some(their => their?.strength === 'sloppy'), ...ours, siblings, differed }
     if (this.#onRead !== undefined) return this.#onRead(result, state, context)
@@ -156,6 +149,17 @@ class EachRead implements RequestInFlight, GetConsumer {
     const ms = context.now() - this.#routed.startedMs
     state.figures.get.record(ms / 1000)
     if (ms >= state.slow.fromMs || ours.slots.trace !== undefined) noteEnded(this.#ended(ours.slots), ms, state, context)
+  }
+
+  #mergedBytes(ours: GetResult): Uint8Array {
+    const found = [ours, ...this.#theirs].map(result => result!.siblings).filter(({ length }) => length > 0)
+    if (found.length <= 1) return found[0] ?? ours.siblings
+    const { resolver } = this.#routed.route.properties
+    const records = found.map(bytes => decodeSiblings(bytes))
+    let merged = records.reduce((all, record) => mergeBy(resolver, all, record))
+    // A floor is proved by the owners of all datacenters, so it holds for their records too.
+    for (const floor of ours.floors?.values() ?? []) merged = withoutPurgeable(merged, records, floor)
+    return encodeSiblings(merged)
   }
 
   #refuse(given: Fault, state: CoordinatorState, context: CoordinatorContext, slots = this.#ours?.slots): void {

@@ -1,6 +1,6 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
-import { type Floor, type FloorAnswer, withoutPurged } from '../../../model/deletes/floor.ts'
+import { type Floor, type FloorAnswer, withoutPurged, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
 import { keptBy, mergeBy, relation, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import {
@@ -34,6 +34,8 @@ export interface GetResult {
   readonly siblings: Uint8Array
   /** Whether the replicas that answered had different records. */
   readonly differed: boolean
+  /** The floors that replicas have reported, by slot. */
+  readonly floors: ReadonlyMap<number, Floor> | undefined
   /** Set if stand-ins answered in another datacenter. */
   readonly hasSloppyDatacenter?: boolean
   /** When the deciding answer arrived. */
@@ -284,7 +286,7 @@ export class GetOperation implements RequestInFlight {
     const atMs = context.now()
     const replyMs = atMs - slots.startedMs - (slots.isHedge(last) ? slots.askedMsOf(last) : 0)
     this.#consumer.got(
-      { siblings: this.#mergedBytes(), differed: this.#theirs !== undefined, atMs, replyMs, slots },
+      { siblings: this.#mergedBytes(), differed: this.#theirs !== undefined, floors: this.#floors, atMs, replyMs, slots },
       state,
       context
     )
@@ -292,19 +294,19 @@ export class GetOperation implements RequestInFlight {
 
   #mergedBytes(): Uint8Array {
     if (this.#theirs === undefined) return this.#first
-    const merged = this.#withoutPurged(this.#merge())
+    const merged = withoutPurged(this.#merge(), this.#floorAnswers())
     return merged.versions.length === 0 ? nothing : encodeSiblings(merged)
   }
 
-  /** `merged` without versions that some replica has purged. */
-  #withoutPurged(merged: Siblings): Siblings {
-    if (this.#floors === undefined) return merged
+  /** Empty if no replica has a floor. */
+  #floorAnswers(): FloorAnswer[] {
+    if (this.#floors === undefined) return []
     const answers: FloorAnswer[] = []
     for (let slot = 0; slot < this.#slots.count; slot++) {
       if (!this.#slots.is(slot, 'answered')) continue
       answers.push({ siblings: decodeSiblingsOrEmpty(this.#heldBy(slot)), floor: this.#floors.get(slot) })
     }
-    return withoutPurged(merged, answers)
+    return answers
   }
 
   /** Record of a replica that has answered. */
@@ -323,9 +325,10 @@ export class GetOperation implements RequestInFlight {
   #finish(state: CoordinatorState, context: CoordinatorContext): void {
     end(this, state)
     if (this.#theirs === undefined) return
-    const merged = this.#merge()
-    // If a replica has purged some of these versions, leave the repair to an exchange, which compares the floors of both sides.
-    if (this.#withoutPurged(merged) !== merged) return
+    const answers = this.#floorAnswers()
+    const merged = withoutPurgedDeletes(this.#merge(), answers)
+    // If a replica has purged some of these values, leave the repair to an exchange, which compares the floors of both sides.
+    if (withoutPurged(merged, answers) !== merged) return
     const bytes = encodeSiblings(merged)
     for (const [slot, replica] of this.#slots.set.replicas.entries()) {
       if (!this.#slots.is(slot, 'answered') || relation(decodeSiblingsOrEmpty(this.#heldBy(slot)), merged) === 'equal') continue

@@ -1,11 +1,12 @@
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
+import { type FloorAnswer, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings, keptBy, mergeBy } from '../../../model/versions/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
 import type { RepairWanted } from './record-repairer-protocol.ts'
@@ -144,10 +145,10 @@ function* stepsOfRepair(
 }
 
 function mergedRecordOf(replies: readonly (VnodeReply | undefined)[], { resolver }: BucketProperties): Uint8Array {
-  let known = emptySiblings
-  for (const reply of replies) {
+  const answers = replies.map((reply): FloorAnswer => {
     assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have sent theirs')
-    if (reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
-  }
-  return known === emptySiblings ? nothing : encodeSiblings(keptBy(resolver, known))
+    return { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor }
+  })
+  const known = answers.reduce((all, { siblings }) => mergeBy(resolver, all, siblings), emptySiblings)
+  return known === emptySiblings ? nothing : encodeSiblings(withoutPurgedDeletes(keptBy(resolver, known), answers))
 }

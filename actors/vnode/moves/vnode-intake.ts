@@ -203,7 +203,8 @@ export class VnodeIntake {
     const taken = ownFloor === undefined ? theirs : admitted(ownFloor, kept, theirs, floor)
     const ours = kept === own ? before : bytesOf(kept)
     if (taken === undefined) return this.#keep(key, before, ours, page, context)
-    this.#keep(key, before, mergedBytes(ours, taken === theirs ? siblings : encodeSiblings(taken), resolver), page, context)
+    const merged = mergedBytes(ours, taken === theirs ? siblings : encodeSiblings(taken), resolver, undefined, () => floor)
+    this.#keep(key, before, merged, page, context)
   }
 
   /** Compares a record with an owner that does not have the key. */

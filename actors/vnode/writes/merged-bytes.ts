@@ -1,4 +1,5 @@
 import { withoutOutranked } from '../../../model/consistent/held.ts'
+import { type Floor, withoutPurgeable } from '../../../model/deletes/floor.ts'
 import { keptBy, mergeBy, type Siblings } from '../../../model/versions/siblings.ts'
 import {
   decodeSiblings,
@@ -13,12 +14,14 @@ import type { Resolver } from '../vnode-protocol.ts'
 /**
  * Merges the stored and the incoming record. Returns one of the two unchanged if the other adds nothing.
  * @param outline the outline of `incoming`, if the caller already has it
+ * @param floorOf returns the key's floor at an owner; called only if the records have to be decoded
  */
 export function mergedBytes(
   before: Uint8Array | undefined,
   incoming: Uint8Array,
   resolver: Resolver,
-  outline: SiblingsOutline = outlineOf(incoming)
+  outline: SiblingsOutline = outlineOf(incoming),
+  floorOf?: () => Floor | undefined
 ): Uint8Array {
   if (before === undefined) return incoming
   if (haveEqualHeaders(before, incoming) && outline.dots.length <= 2) return before
@@ -28,7 +31,7 @@ export function mergedBytes(
   const ours = decodeSiblings(before)
   const theirs: Siblings = decodeSiblings(incoming)
   const merged = withoutOutranked(mergeBy(resolver, ours, theirs))
-  const resolved = keptBy(resolver, merged)
+  const resolved = withoutPurgeable(keptBy(resolver, merged), [ours, theirs], floorOf?.() ?? [])
   if (resolved === theirs) return incoming
   return resolved === ours ? before : encodeSiblings(resolved)
 }

@@ -153,7 +153,7 @@ export function replicate(state: WritingVnode, message: Replicate, context: Vnod
   }
   // The incoming record is empty, so there is nothing to store.
   if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
-  const merged = mergedBytes(before, incoming, message.resolver, outline)
+  const merged = mergedBytes(before, incoming, message.resolver, outline, () => state.floors.vectorFor(message.key))
   const { key, durability } = message
   const isAwaited = message.work === undefined && message.isBulk !== true
   const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
