@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,8 @@ const (
 	pauseMin     = 50 * time.Millisecond
 	pauseMax     = 2 * time.Second
 	replyGrace   = time.Second
+	lateMargin   = 250 * time.Millisecond
+	recheckAfter = time.Minute
 	pingInterval = 2 * time.Second
 	ringInterval = 5 * time.Second
 	groupWait    = time.Second
@@ -68,6 +71,9 @@ type Client struct {
 	routes  atomic.Pointer[[]*link] // For each partition, the thread of an owner, or nil.
 	mutex   sync.Mutex              // Guards server.
 	server  *link
+
+	types           sync.Map                  // The bucketType of each bucket that Update has used.
+	deadlineRefused atomic.Pointer[time.Time] // When a host last refused a deadline that had not passed.
 }
 
 // Connect connects to one of the servers, and learns the others from it.
@@ -80,7 +86,7 @@ func Connect(options Options) (*Client, error) {
 	}
 	c := &Client{options: options}
 	c.life, c.end = context.WithCancel(context.Background())
-	if _, err := c.anyServer(); err != nil {
+	if _, err := c.anyServer(c.life); err != nil {
 		c.end()
 		return nil, err
 	}
@@ -103,17 +109,58 @@ type link struct {
 
 func (l *link) isUsable() bool { return l != nil && l.use.Err() == nil && l.IsConnected() }
 
+// A socket closes at its first failed write. nats.go writes under its lock, so a full socket holds up all calls, and the pings too.
+type socket struct{ net.Conn }
+
+func (s socket) Write(data []byte) (int, error) {
+	count, err := s.Conn.Write(data)
+	if err != nil {
+		s.Close()
+	}
+	return count, err
+}
+
+type socketDialer struct{ nats.CustomDialer }
+
+func (d socketDialer) Dial(network, address string) (net.Conn, error) {
+	conn, err := d.CustomDialer.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		tcp.SetLinger(0) // Otherwise the kernel would still deliver what a closed connection has left.
+	}
+	return socket{conn}, nil
+}
+
+func (d socketDialer) SkipTLSHandshake() bool {
+	own, ok := d.CustomDialer.(interface{ SkipTLSHandshake() bool })
+	return ok && own.SkipTLSHandshake()
+}
+
+func withSockets(options *nats.Options) error {
+	switch {
+	case options.CustomDialer != nil:
+		options.CustomDialer = socketDialer{options.CustomDialer}
+	case options.Dialer != nil:
+		options.CustomDialer = socketDialer{options.Dialer}
+	default:
+		options.CustomDialer = socketDialer{&net.Dialer{Timeout: options.Timeout}}
+	}
+	return nil
+}
+
 func (c *Client) dial(urls ...string) (*link, error) {
 	use, retire := context.WithCancel(c.life)
 	onEnd := func(*nats.Conn) { retire() }
-	options := []nats.Option{nats.PingInterval(pingInterval), nats.MaxPingsOutstanding(2)}
+	options := []nats.Option{nats.PingInterval(pingInterval), nats.MaxPingsOutstanding(2), nats.FlusherTimeout(2 * pingInterval)}
 	if user := c.options.User; user != "" {
 		options = append(options, nats.UserInfo(user, c.options.Token), nats.CustomInboxPrefix("_INBOX."+user))
 	} else if c.options.Token != "" {
 		options = append(options, nats.UserInfo("app", c.options.Token))
 	}
 	options = append(options, c.options.NATS...)
-	options = append(options, nats.NoReconnect(), nats.LameDuckModeHandler(onEnd), nats.ClosedHandler(onEnd))
+	options = append(options, withSockets, nats.NoReconnect(), nats.LameDuckModeHandler(onEnd), nats.ClosedHandler(onEnd))
 	conn, err := nats.Connect(strings.Join(urls, ","), options...)
 	if err != nil {
 		retire()
@@ -127,15 +174,17 @@ func (c *Client) dial(urls ...string) (*link, error) {
 	return &link{conn, time.Now(), use, retire}, nil
 }
 
-func (c *Client) anyServer() (*link, error) {
+func (c *Client) anyServer(ctx context.Context) (*link, error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if c.server.isUsable() {
 		return c.server, nil
+	} else if ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
 	urls := c.options.Servers
 	if c.server != nil {
-		urls = append(c.server.Servers(), urls...)
+		urls = append(distinct(c.server.Servers()), urls...)
 	}
 	server, err := c.dial(urls...)
 	if err == nil {
@@ -144,27 +193,58 @@ func (c *Client) anyServer() (*link, error) {
 	return server, err
 }
 
+func distinct(texts []string) (kept []string) {
+	has := map[string]bool{}
+	for _, text := range texts {
+		if !has[text] {
+			has[text], kept = true, append(kept, text)
+		}
+	}
+	return kept
+}
+
 // moveOn gives up a server that answers, but may be cut off from the other hosts (rule 5).
 func (c *Client) moveOn() {
-	c.mutex.Lock()
+	if !c.mutex.TryLock() {
+		return // Another call may be connecting, which can take seconds.
+	}
 	defer c.mutex.Unlock()
 	if time.Since(c.server.opened) > stayMin {
 		c.server.retire()
 	}
 }
 
-// send makes one attempt, at any server unless the link is usable. If a host answers with an error, it returns both.
-func (c *Client) send(ctx context.Context, to *link, request *nats.Msg, timeout time.Duration) (*nats.Msg, error) {
-	err := c.life.Err()
-	if err == nil && !to.isUsable() {
-		to, err = c.anyServer()
+// within returns when the context ends, even if the call still waits for a connection or for the lock of nats.go.
+func within[T any](ctx context.Context, call func() (*T, error)) (*T, error) {
+	var result *T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = call()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
+}
+
+// send makes one attempt, at any server unless the link is usable. If a host answers with an error, it returns both.
+func (c *Client) send(ctx context.Context, wanted *link, request *nats.Msg, timeout time.Duration) (*nats.Msg, error) {
+	to, err := within(ctx, func() (*link, error) {
+		if c.life.Err() != nil || wanted.isUsable() {
+			return wanted, c.life.Err()
+		}
+		return c.anyServer(ctx)
+	})
 	if err != nil {
 		return nil, unavailable(err, "refused")
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reply, err := to.RequestMsgWithContext(ctx, request)
+	reply, err := within(attempt, func() (*nats.Msg, error) { return to.RequestMsgWithContext(attempt, request) })
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):
 		return nil, &Error{Status: 413, Code: "too_large", Detail: err.Error(), Outcome: "refused"}
@@ -236,26 +316,40 @@ type Found[T any] struct {
 	seen   string
 }
 
-func (b Bucket[T]) subject(operation string) string {
-	if user := b.Client.options.User; user != "" {
-		operation = "@" + user + "." + operation
+func (c *Client) subject(door, rest string) string {
+	if user := c.options.User; user != "" {
+		rest = "@" + user + "." + rest
 	}
-	return b.Client.options.Cluster + ".kv." + operation + "." + b.Name
+	return c.options.Cluster + "." + door + "." + rest
+}
+
+func (b Bucket[T]) subject(operation string) string {
+	return b.Client.subject("kv", operation+"."+b.Name)
+}
+
+// terms are the optional parts of a request.
+type terms[T any] struct {
+	value       *T
+	seen        string
+	hasDeadline bool
 }
 
 // ask makes one attempt. The key travels in a header, since not every key is a valid subject.
-func (b Bucket[T]) ask(ctx context.Context, atOwner bool, operation, key, seen string, value *T) (_ *nats.Msg, err error) {
+func (b Bucket[T]) ask(ctx context.Context, atOwner bool, operation, key string, with terms[T]) (_ *nats.Msg, err error) {
 	c, request := b.Client, nats.NewMsg(b.subject(operation))
 	request.Header.Set("Carillon-Key", base64.RawURLEncoding.EncodeToString([]byte(key)))
 	request.Header.Set("Carillon-Timeout", fmt.Sprint(c.options.Timeout.Milliseconds()))
 	if operation == "get" {
 		request.Header.Set("Carillon-Accept", "siblings") // Rule 4.
 	}
-	if seen != "" {
-		request.Header.Set("Carillon-Context", seen)
+	if with.seen != "" {
+		request.Header.Set("Carillon-Context", with.seen)
 	}
-	if value != nil {
-		if request.Data, err = json.Marshal(value); err != nil {
+	if with.hasDeadline {
+		request.Header.Set("Carillon-Deadline", fmt.Sprint(time.Now().Add(c.options.Timeout).UnixMilli()))
+	}
+	if with.value != nil {
+		if request.Data, err = json.Marshal(with.value); err != nil {
 			return nil, err
 		}
 		request.Header.Set("Content-Type", "application/json")
@@ -271,7 +365,7 @@ func (b Bucket[T]) ask(ctx context.Context, atOwner bool, operation, key, seen s
 }
 
 func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Found[T], err error) {
-	reply, err := b.ask(ctx, atOwner, "get", key, "", nil)
+	reply, err := b.ask(ctx, atOwner, "get", key, terms[T]{})
 	if failure, ok := err.(*Error); ok && failure.Code != "not_found" {
 		failure.Outcome = "refused" // A read stores nothing.
 		return found, failure
@@ -315,12 +409,21 @@ func (b Bucket[T]) Get(ctx context.Context, key string) (found Found[T], err err
 }
 
 // Update replaces a key's values with what change makes of them. It loses no concurrent update in a plain or a consistent bucket.
-// Do not use it if the bucket is last-write-wins or has a data type. The function has to merge all siblings. It also has to be
-// idempotent, like adding to a set: after a failure it is called again, and may find its own result.
+// A last-write-wins bucket keeps only one of two, and a bucket with a data type is refused. The function has to merge all siblings.
+// It also has to be idempotent, like adding to a set: after a failure it is called again, and may find its own result.
+//
+// An indeterminate write is retried at once, but Update succeeds only when that write has timed out. Until then it could bring
+// back a key that the caller deletes next.
 func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings []T) T) error {
+	c, doubtEnds := b.Client, time.Time{}
+	refused := c.deadlineRefused.Load()
+	hasDeadline := refused == nil || time.Since(*refused) > recheckAfter
 	mayRetry := func(e *Error) bool { return e.isTemporary() || e.Status == 409 || e.Status == 412 }
-	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
+	err := c.retry(ctx, mayRetry, func(atOwner bool) error {
 		found, err := b.read(ctx, atOwner, key)
+		if err == nil {
+			err = b.checkType(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -328,9 +431,59 @@ func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings 
 		if len(found.Values) == 0 {
 			operation = "create" // In a consistent bucket, a put without a context would replace another writer's value.
 		}
-		_, err = b.ask(ctx, atOwner, operation, key, found.seen, &value)
-		return err
+		for {
+			sent := time.Now()
+			reply, err := b.ask(ctx, atOwner, operation, key, terms[T]{&value, found.seen, hasDeadline})
+			failure, ok := err.(*Error)
+			if !ok {
+				return err
+			}
+			// A host of 0.8.0 refuses any deadline, and a host whose clock is ahead gives up early. Neither may fail the update.
+			isEarly := hasDeadline && reply != nil && time.Since(sent) < c.options.Timeout
+			if failure.Outcome == "indeterminate" {
+				doubtEnds = sent.Add(c.options.Timeout + lateMargin)
+			} else if isEarly && strings.Contains(strings.ToLower(failure.Detail), "deadline") {
+				c.deadlineRefused.Store(&sent)
+				hasDeadline = false
+				continue
+			}
+			if isEarly && failure.Status >= 503 {
+				hasDeadline = false
+			}
+			return err
+		}
 	})
+	if rest := time.Until(doubtEnds); err == nil && rest > 0 && !pause(ctx, rest) {
+		return unavailable(ctx.Err(), "indeterminate")
+	}
+	return err
+}
+
+type bucketType struct {
+	Type  string
+	asked time.Time
+}
+
+// checkType refuses a bucket of counters, sets or maps, where a put ignores its context and erases concurrent changes.
+// A bucket whose type cannot be read passes, since your own NATS servers may forbid admin requests.
+func (b Bucket[T]) checkType(ctx context.Context) error {
+	c := b.Client
+	stored, _ := c.types.Load(b.Name)
+	known, _ := stored.(bucketType)
+	if time.Since(known.asked) > recheckAfter {
+		payload, _ := json.Marshal(map[string]string{"bucket": b.Name})
+		request := &nats.Msg{Subject: c.subject("admin", "bucket-get"), Data: payload}
+		if reply, err := c.send(ctx, nil, request, c.options.Timeout); err == nil {
+			json.Unmarshal(reply.Data, &known)
+		}
+		known.asked = time.Now()
+		c.types.Store(b.Name, known)
+	}
+	if kind := known.Type; kind == "counter" || kind == "set" || kind == "map" {
+		detail := fmt.Sprintf("Update would erase concurrent changes in %s, a bucket of %ss: send operations to kv.update", b.Name, kind)
+		return &Error{Status: 400, Code: "bad_request", Detail: detail, Outcome: "refused"}
+	}
+	return nil
 }
 
 // Set replaces whatever the key holds.
@@ -347,7 +500,7 @@ func (b Bucket[T]) Delete(ctx context.Context, key string) error {
 func (b Bucket[T]) writeOnce(ctx context.Context, operation, key string, value *T) error {
 	mayRetry := func(e *Error) bool { return e.isTemporary() && e.Outcome == "refused" }
 	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
-		_, err := b.ask(ctx, atOwner, operation, key, "", value)
+		_, err := b.ask(ctx, atOwner, operation, key, terms[T]{value: value})
 		return err
 	})
 }

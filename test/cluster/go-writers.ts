@@ -19,9 +19,12 @@ const waitMs = 300_000
 const requestMs = 30_000
 const run = promisify(execFile)
 
-export const goFiles = ['examples/go/carillon.go', 'examples/go/main.go', 'test/cluster/go-writers.go'].map(file =>
-  join(root, file)
-)
+export const goFiles = [
+  'examples/go/carillon.go',
+  'examples/go/main.go',
+  'test/cluster/go-writers.go',
+  'test/cluster/go-faults.go'
+].map(file => join(root, file))
 export const token = 'the-token-of-the-go-writers-cluster'
 
 /** Why the tests of the Go client are skipped, or false. */
@@ -29,7 +32,7 @@ export const lacksGo =
   (spawnSync('go', ['version']).status !== 0 || !existsSync(join(goPath, 'src/github.com/nats-io/nats.go'))) &&
   'Go or nats.go is not installed: apt install golang-go golang-github-nats-io-go-nats-dev'
 
-/** @returns the path of the example's program, with go-writers.go added */
+/** @returns the path of the example's program, with the programs of the tests added */
 export async function buildGoExample(t: Test): Promise<string> {
   const cwd = temporaryDirectory(t)
   for (const file of goFiles) copyFileSync(file, join(cwd, basename(file)))
