@@ -33,6 +33,7 @@ export interface ClusterOptions {
   readonly flags: HostPlace['flags']
   /** Whether all ports accept only TLS. */
   readonly hasTls?: boolean
+  readonly hostProgram?: HostPlace['hostProgram']
 }
 
 /** The hosts, with their network and disks. */
@@ -62,7 +63,7 @@ export class ChaosCluster {
 
   /** Prepares everything without starting a host. */
   static async make(options: ClusterOptions): Promise<ChaosCluster> {
-    const { hosts: count, begins = count, datacenters, directory, ground, diskMegabytes, skewed, flags } = options
+    const { hosts: count, begins = count, datacenters, directory, ground, diskMegabytes, skewed, flags, hostProgram } = options
     const network = ground.network === undefined ? await Network.create(count, directory) : undefined
     const base = join(directory, 'data')
     mkdirSync(base)
@@ -77,7 +78,7 @@ export class ChaosCluster {
     const certificates = options.hasTls === true ? join(directory, 'certificates') : undefined
     const addresses = [...new Set(places.map(({ address }) => address))]
     if (certificates !== undefined) await makeCertificates({ directory: certificates, hosts: addresses, names: [], days: 30 })
-    const hosts = places.map(place => new ChaosHost({ certificates, ...place }, linksOf(place, places, 'born')))
+    const hosts = places.map(place => new ChaosHost({ certificates, hostProgram, ...place }, linksOf(place, places, 'born')))
     return new ChaosCluster(hosts, begins, network, disks, directory)
   }
 

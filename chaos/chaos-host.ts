@@ -31,6 +31,8 @@ export interface HostPlace extends HostSite {
   readonly logFile: string
   /** Folder with the authority, and a certificate for `address`; undefined: no TLS. */
   readonly certificates?: string | undefined
+  /** Path of the command that it runs; undefined: that of this build. */
+  readonly hostProgram?: string | undefined
   /** Further settings, by flag. */
   readonly flags: Readonly<Record<string, number>>
   readonly environment: Readonly<Record<string, string>>
@@ -220,9 +222,9 @@ export class ChaosHost {
   }
 
   #launch(): void {
-    const { name, dc, bind, linksPort, gatewayPort, environment } = this.place
+    const { name, dc, bind, linksPort, gatewayPort, environment, hostProgram = carillonPath } = this.place
     const { join, gatewayJoin } = this.#links
-    const { program, args } = this.place.command(process.execPath, [carillonPath])
+    const { program, args } = this.place.command(process.execPath, [hostProgram])
     const log = openSync(this.place.logFile, 'a')
     const child = launchHost(this.place, {
       join,

@@ -57,7 +57,7 @@ async function runInside(options: ChaosOptions, { directory, ground, seed }: Ins
       process.stderr.write('the run hangs\n')
       process.exit(1)
     },
-    options.minutes * 60_000 + timedOutMs + options.rounds * 30_000
+    options.minutes * 60_000 + timedOutMs + (options.rounds + options.cuts) * 30_000
   )
   try {
     const given = { options: drawn, ground, directory, report }

@@ -2,7 +2,9 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from './shell.ts'
 
-const switchAddress = '127.77.0.254'
+/** As `from` of a cut: this process, in which all clients run. */
+export const clientsSide = 254
+const switchAddress = addressOf(clientsSide)
 /** HTB classes of each switch port: 1:1 forwards packets, and 1:2 has no room for any. */
 const dropClass = '1:2'
 
@@ -109,6 +111,7 @@ export class Network {
 
   async #applyNow(): Promise<void> {
     for (let to = 1; to <= this.#hosts; to++) {
+      await this.#filter(clientsSide, to, false)
       for (let from = 1; from <= this.#hosts; from++) {
         if (from === to) continue
         await this.#filter(from, to, false)

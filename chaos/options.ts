@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
 export const faultKinds = [
@@ -33,11 +35,13 @@ export const scenarioNames = [
   'power-loss',
   'resize',
   'heal',
+  'late-writes',
   ...datacenterScenarios
 ] as const
 export type ScenarioName = (typeof scenarioNames)[number]
 
 const threadsMax = 8
+const fewerHosts: Readonly<Partial<Record<ScenarioName, number>>> = { 'hanging-disk': 3, 'late-writes': 3, 'slow-disk': 4 }
 
 export interface ChaosOptions {
   readonly minutes: number
@@ -61,6 +65,12 @@ export interface ChaosOptions {
   readonly kills: boolean
   /** Number of rounds, for scenarios that repeat. */
   readonly rounds: number
+  /** For the scenario late-writes: the longest freeze that is drawn. */
+  readonly freezeMsMax: number
+  /** For the scenario late-writes: rounds with a cut, after those with a freeze. */
+  readonly cuts: number
+  /** Path of the command that the hosts run; undefined: that of this build. */
+  readonly hostProgram: string | undefined
   /** Whether logs, ledger and data are kept even after a successful run. */
   readonly keep: boolean
   readonly json: boolean
@@ -75,14 +85,17 @@ export const usage = `npm run chaos -- [options]
   --seed S         seed for the schedule of faults and the clients' choices; default random, and printed
   --faults LIST    any of ${faultKinds.join(',')}; default all
   --workload LIST  any of ${workloadKinds.join(',')}; default all
-  --hosts N        number of hosts, 3 to 9; default 5, 3 for hanging-disk, or 4 for slow-disk. With two datacenters: the total, an even number, default 6
+  --hosts N        number of hosts, 3 to 9; default 5, 3 for hanging-disk and late-writes, or 4 for slow-disk. With two datacenters: the total, an even number, default 6
   --threads N      data threads of each host, 1 to ${threadsMax}; default 1
   --divided        the hosts divide their tables in their first seconds
   --clients N      clients of each workload; default 6. With two datacenters: half of them in each
   --keys N         keys of each workload; default 300
   --pause MS       longest pause of a client between two operations: less load; default 20
   --scenario NAME  one of ${scenarioNames.join(', ')}, instead of the schedule
-  --rounds N       rounds of kill-loop and power-loss, default 5, or of datacenter-lost, default 2. For wiped: thousands of keys, default 100
+  --rounds N       rounds of kill-loop, power-loss and late-writes, default 5, or of datacenter-lost, default 2. For wiped: thousands of keys, default 100
+  --freeze S       for late-writes: the longest freeze, 3 to 20 seconds; default 20
+  --cuts N         for late-writes: further rounds, with a cut instead of a freeze; default 2
+  --host-build DIR the hosts run the build in this folder, such as that of an earlier release; the clients do not
   --kills          for resize: also kill a host every 20 to 40 s
   --plain          run all hosts on the loopback network; faults that need separate networks are skipped
   --keep           keep logs, ledger and data even after a successful run
@@ -106,6 +119,9 @@ const flags = {
   pause: text,
   scenario: text,
   rounds: text,
+  freeze: text,
+  cuts: text,
+  'host-build': text,
   kills: flag,
   divided: flag,
   plain: flag,
@@ -113,6 +129,13 @@ const flags = {
   json: flag,
   'no-skips': flag,
   help: flag
+}
+
+function programIn(build: string | boolean | undefined): string | undefined {
+  if (typeof build !== 'string') return undefined
+  const program = resolve(build, 'deploy', 'carillon.js')
+  if (!existsSync(program)) throw new UsageError(`--host-build has no ${program}: name the folder build of a built checkout`)
+  return program
 }
 
 /** @throws {UsageError} */
@@ -145,7 +168,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
   if (scenario !== undefined && !scenarioNames.includes(scenario as ScenarioName))
     throw new UsageError(`--scenario is ${String(scenario)}: expected ${scenarioNames.join(', ')}`)
   const isDouble = datacenterScenarios.some(name => name === scenario)
-  const usualHosts = isDouble ? 6 : scenario === 'hanging-disk' ? 3 : scenario === 'slow-disk' ? 4 : 5
+  const usualHosts = isDouble ? 6 : (fewerHosts[scenario as ScenarioName] ?? 5)
   const hostsMin = scenario === 'resize' || scenario === 'heal' ? 5 : scenario === 'slow-disk' ? 4 : 3
   const hosts = Math.floor(number('hosts', usualHosts, hostsMin, 9))
   if (isDouble && hosts % 2 === 1) throw new UsageError(`--hosts is odd, but there are two datacenters: expected 4, 6 or 8`)
@@ -165,6 +188,9 @@ export function readOptions(args: readonly string[]): ChaosOptions {
     scenario: scenario as ScenarioName | undefined,
     kills: values['kills'] === true,
     rounds: Math.floor(number('rounds', rounds, 1, 100_000)),
+    freezeMsMax: Math.floor(1_000 * number('freeze', 20, 3, 20)),
+    cuts: Math.floor(number('cuts', 2, 0, 100_000)),
+    hostProgram: programIn(values['host-build']),
     plain: values['plain'] === true,
     keep: values['keep'] === true,
     needsAll: values['no-skips'] === true,

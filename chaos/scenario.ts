@@ -58,7 +58,7 @@ export async function setStage({
   flags,
   hasTls = false
 }: StageOptions): Promise<Stage> {
-  const { hosts, datacenters, threads, divides } = options
+  const { hosts, datacenters, threads, divides, hostProgram } = options
   const cluster = await ChaosCluster.make({
     hosts,
     begins: begins ?? hosts,
@@ -68,6 +68,7 @@ export async function setStage({
     diskMegabytes,
     skewed,
     hasTls,
+    hostProgram,
     flags: { threads, ...(divides && { 'storage-divide-bytes': 1 }), ...flags }
   })
   report.onEnd(() => cluster.stop())

@@ -8,6 +8,7 @@ import { frozen } from './scenarios/frozen.ts'
 import { heal, healBegins, healFlags } from './scenarios/heal.ts'
 import { hangingDisk, illDiskFlags, illDiskMegabytes, slowDisk } from './scenarios/ill-disk.ts'
 import { killLoop } from './scenarios/kill-loop.ts'
+import { lateWrites, lateWritesFlags } from './scenarios/late-writes.ts'
 import { narrowLink, narrowLinkFlags } from './scenarios/narrow-link.ts'
 import { oneDown } from './scenarios/one-down.ts'
 import { pairCut } from './scenarios/pair-cut.ts'
@@ -38,6 +39,7 @@ const scenarios: Readonly<Record<ScenarioName, Staging>> = Object.freeze({
   'power-loss': { needs: 'power', play: powerLoss },
   resize: { needs: 'kill', play: resize, begins: resizeBegins },
   heal: { needs: 'pause', play: heal, begins: healBegins, flags: healFlags },
+  'late-writes': { needs: 'pause', play: lateWrites, flags: lateWritesFlags },
   'datacenter-cut': { needs: 'partition', play: datacenterCut },
   // Without disks of their own, the hosts are killed at the same moment.
   'datacenter-lost': { needs: 'kill', play: datacenterLost },

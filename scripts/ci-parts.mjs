@@ -6,6 +6,7 @@ import { allPrograms } from './ci-programs.mjs'
 const firstSeed = randomInt(1_000, 1_000_000_000)
 const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
 const simulate = 'build/deploy/carillon.js simulate'
+const lateWrites = 'scripts/chaos.mjs --no-skips --scenario late-writes'
 
 /** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
 const forHosts = { programs: ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4'], needsRoot: true }
@@ -37,6 +38,11 @@ const gate = {
       'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
       'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
     ]
+  },
+  'late-writes': {
+    about: 'writes that time out in a frozen host, its nats-server, and both',
+    ...forHosts,
+    commands: [`${lateWrites} --rounds 3 --freeze 5 --cuts 0 --seed 1`]
   }
 }
 
@@ -69,6 +75,11 @@ const release = {
     about: "outages of a company's own NATS again, on a current nats-server",
     ...onCurrentNats,
     tests: file => file.name === 'test/cluster/own-nats-outages.test.ts'
+  },
+  freezes: {
+    about: 'like late-writes, with 30 freezes of up to 20 s, and 8 cuts',
+    ...forHosts,
+    commands: [firstSeed, firstSeed + 1].map(seed => `${lateWrites} --rounds 15 --cuts 4 --seed ${seed}`)
   },
   'seeds-faults': freshSeeds('--minutes 0.25'),
   'seeds-teams': freshSeeds('--placement teams --hosts 6..9 --minutes 0.25'),
