@@ -9,6 +9,8 @@ const cuts = ['callers', 'all'] as const
 const holdMsMin = 3_000
 /** After a longer cut the nats-server has closed its connections, so TCP would deliver nothing. */
 const cutMsMax = 6_000
+/** The client would send simultaneous writes to one host, which may not be the victim. */
+const spacingMs = 2
 
 export const trialBuckets = {
   plain: {},
@@ -67,7 +69,7 @@ export function planTrials(number: number, { durationMs }: Round): Trial[] {
   const callers = [...doors, 'client'] as const
   return kinds
     .flatMap(kind => ways.flatMap(way => callers.map(door => ({ ...kind, ...way, door }))))
-    .map((trial, at) => ({ ...trial, key: `round-${number}-${at}` }))
+    .map((trial, at) => ({ ...trial, key: `round-${number}-${at}`, afterMs: trial.afterMs + at * spacingMs }))
 }
 
 interface Sibling {

@@ -409,7 +409,7 @@ func (b Bucket[T]) Get(ctx context.Context, key string) (found Found[T], err err
 }
 
 // Update replaces a key's values with what change makes of them. It loses no concurrent update in a plain or a consistent bucket.
-// A last-write-wins bucket keeps only one of two, and a bucket with a data type is refused. The function has to merge all siblings.
+// Counters, sets and maps are refused. Other buckets keep only one of two such updates. The function has to merge all siblings.
 // It also has to be idempotent, like adding to a set: after a failure it is called again, and may find its own result.
 //
 // An indeterminate write is retried at once, but Update succeeds only when that write has timed out. Until then it could bring
