@@ -4,6 +4,7 @@ const floor = 'model/deletes/floor.ts'
 const held = 'model/consistent/held.ts'
 const decision = 'actors/coordinator/votes/decision.ts'
 const floorRound = 'actors/repair/floors/floor-round.ts'
+const lockClaim = 'api/client/locks/lock-claim.ts'
 const replicaWrite = 'actors/vnode/writes/replica-write.ts'
 const voter = 'actors/vnode/writes/vnode-voter.ts'
 
@@ -149,6 +150,39 @@ export const mutants = {
   },
   // An owner votes although the proposer counts by another ring.
   'vote-in-other-ring': { kind: 'consistent', edits: [[voter, 'voting !== message.ring || ', '']] },
+  // A write gets its whole budget when it arrives.
+  'ageless-write': { kind: 'plain', edits: [['runtime/actor-system.ts', '(budgetMs - ageMs)', 'budgetMs']] },
+  // Only puts have an age.
+  'ageless-delete': { kind: 'plain', edits: [['actors/coordinator/wire/request-wire.ts', "'delete',\n  isPerishable: true", "'delete'"]] },
+  // A write counts as new if its sender's clock is unknown.
+  'unknown-clock': { kind: 'plain', edits: [['bus/delivery/peer-clock.ts', 'this.#ownLeadMs) : undefined', 'this.#ownLeadMs) : 0']] },
+  // A write counts as new once it has waited for its sender's clock.
+  'free-wait-for-clock': { kind: 'plain', edits: [['bus/delivery/undated-messages.ts', 'ageOf(each)!', '0']] },
+  // The wait for credit is not part of a write's age.
+  'free-wait-for-credit': { kind: 'plain', edits: [['bus/delivery/outbox.ts', 'this.#date(destination, atMs, budgetMs)', '']] },
+  // A restarted thread believes what a frame says about the clock of its earlier life.
+  'own-earlier-clock': { kind: 'plain', edits: [['bus/delivery/inbox.ts', 'peer === account.id ?', 'true ?']] },
+  // A sender keeps what it knew of a thread's clock when that thread restarts.
+  'kept-peer-clock': { kind: 'plain', edits: [['bus/delivery/credit.ts', 'account.clock = new PeerClock()', '']] },
+  // A write whose time ran out during its read gets another millisecond to mint.
+  'late-mint': { kind: 'mergeable', edits: [['actors/coordinator/coordinator-state.ts', 'Number.MIN_VALUE', '1']] },
+  // A vnode mints whatever its mailbox has let through.
+  'unchecked-mint': { kind: 'mergeable', edits: [[replicaWrite, 'context.now() >= context.deadlineMs', 'false']] },
+  // A write is forwarded after its deadline, with another millisecond.
+  'late-forward': {
+    kind: 'consistent',
+    edits: [
+      ['actors/coordinator/request-service.ts', 'late ?? state', 'state'],
+      ['actors/coordinator/request-route.ts', 'if (late !== undefined) return late', ''],
+      ['actors/coordinator/request-route.ts', 'Number.MIN_VALUE', '1']
+    ]
+  },
+  // A host proposes a value although the promises came after the deadline.
+  'late-proposal': { kind: 'consistent', edits: [[decision, 'requests.refuseDue(context.now(), promisedTooLate, state, context)', '']] },
+  // The release of a lock ends while an unanswered take may still arrive.
+  'hasty-release': { kind: 'consistent', edits: [[lockClaim, 'if (this.#lateUntilMs === undefined) this.#finish()', 'if (true) this.#finish()']] },
+  // A release takes the time at which a take was given up for its deadline.
+  'short-release': { kind: 'consistent', edits: [['api/client/calls/late-attempts.ts', ' + timeoutMs)', ')']] },
   // A write whose message arrives twice is carried out twice.
   'repeated-write': {
     kind: 'plain',

@@ -8,9 +8,10 @@ import { type DenseWorld, lastingMs } from './dense-subject.ts'
 /** Mean time between two claims, and the longest for which one holds its lock. */
 const pauseMs = 100
 const holdMsMax = 20
-const timeoutMs = 400
+/** Well above `limits.lateMarginMs`, which would otherwise hide a release that waits too briefly. */
+const timeoutMs = 800
 /** Share of a request's timeout after which the client gives it up, as when its connection is lost. */
-const patienceShare = 0.1
+const patienceShare = 0.05
 
 /** Takes and releases locks that outlast the run, with the product's `LockClaim`. No attempt may take one again after its release. */
 export class LongLocks {
