@@ -170,7 +170,7 @@ export const mutants = {
   'unchecked-mint': { kind: 'mergeable', edits: [[replicaWrite, 'context.now() >= context.deadlineMs', 'false']] },
   // A write is forwarded after its deadline, with another millisecond.
   'late-forward': {
-    kind: 'consistent',
+    kind: 'plain',
     edits: [
       ['actors/coordinator/request-service.ts', 'late ?? state', 'state'],
       ['actors/coordinator/request-route.ts', 'if (late !== undefined) return late', ''],

@@ -75,7 +75,7 @@ export class DeadlineWatch {
         if (from !== undefined && (message.kind !== 'refused' || message.fault.outcome === 'refused')) this.#end(from, to)
         return
       case 'write':
-        if (from !== undefined && actorOf(from) === 'coordinator') this.#asked.set(idOf(message.replyTo), message)
+        if (from !== undefined && actorOf(from) === 'coordinator') this.#askedToMint(message, seen)
         return
       case 'minted':
         return this.#minted(to, atMs)
@@ -110,6 +110,14 @@ export class DeadlineWatch {
       ({ request }) => request.replyTo.correlation === replyTo.correlation && idOf(request.replyTo) === id
     )
     if (at >= 0) attempts.splice(at, 1)
+  }
+
+  /** A budget that outlasts the deadline needs only one more delay to do harm, so it is reported at once. */
+  #askedToMint(write: Write, seen: SeenMessage): void {
+    const { replyTo, key } = write
+    this.#asked.set(idOf(replyTo), write)
+    const untilMs = endOf(seen)
+    if (untilMs > seen.atMs) this.#check(replyTo.address, key, 'would mint', untilMs, request => leadsTo(request, write))
   }
 
   #minted(replyTo: Ref, atMs: number): void {

@@ -17,12 +17,12 @@ export function drawHoldUps(
   clients: readonly string[],
   { loadMs, requestMs }: { readonly loadMs: number; readonly requestMs: number }
 ): PlannedFault[] {
-  const restartShare = dice.next() < 0.2 ? 0.5 : 0
+  const restartShare = dice.next() < 0.3 ? 0.5 : 0
   return Array.from({ length: Math.floor(loadMs / everyMs) }, (_, at): PlannedFault[] => {
     const host = hosts[dice.below(hosts.length)]!
     // The first may catch the first request of a client, whose clock no host knows yet.
     const atMs = at * everyMs + (at === 0 ? 0 : dice.below(everyMs / 2))
-    const lastsMs = Math.min(loadMs - atMs, Math.max(requestMs, 100) * (0.3 + 1.5 * dice.next()))
+    const lastsMs = Math.min(loadMs - atMs, Math.max(requestMs, 100) * (0.5 + 2 * dice.next()))
     const peers = hosts.filter(name => name !== host)
     const others = [[], peers, clients, [...peers, ...clients]][dice.below(4)]!
     if (others.length === 0) return [{ kind: 'pause', host, atMs, lastsMs }]
