@@ -153,9 +153,15 @@ export const mutants = {
   // A write gets its whole budget when it arrives.
   'ageless-write': { kind: 'plain', edits: [['runtime/actor-system.ts', '(budgetMs - ageMs)', 'budgetMs']] },
   // Only puts have an age.
-  'ageless-delete': { kind: 'plain', edits: [['actors/coordinator/wire/request-wire.ts', "'delete',\n  isPerishable: true", "'delete'"]] },
+  'ageless-delete': {
+    kind: 'plain',
+    edits: [['actors/coordinator/wire/request-wire.ts', "'delete',\n  isPerishable: true", "'delete'"]]
+  },
   // A write counts as new if its sender's clock is unknown.
-  'unknown-clock': { kind: 'plain', edits: [['bus/delivery/peer-clock.ts', 'this.#ownLeadMs) : undefined', 'this.#ownLeadMs) : 0']] },
+  'unknown-clock': {
+    kind: 'plain',
+    edits: [['bus/delivery/peer-clock.ts', 'this.#ownLeadMs) : undefined', 'this.#ownLeadMs) : 0']]
+  },
   // A write counts as new once it has waited for its sender's clock.
   'free-wait-for-clock': { kind: 'plain', edits: [['bus/delivery/undated-messages.ts', 'ageOf(each)!', '0']] },
   // The wait for credit is not part of a write's age.
@@ -178,9 +184,15 @@ export const mutants = {
     ]
   },
   // A host proposes a value although the promises came after the deadline.
-  'late-proposal': { kind: 'consistent', edits: [[decision, 'requests.refuseDue(context.now(), promisedTooLate, state, context)', '']] },
+  'late-proposal': {
+    kind: 'consistent',
+    edits: [[decision, 'requests.refuseDue(context.now(), promisedTooLate, state, context)', '']]
+  },
   // The release of a lock ends while an unanswered take may still arrive.
-  'hasty-release': { kind: 'consistent', edits: [[lockClaim, 'if (this.#lateUntilMs === undefined) this.#finish()', 'if (true) this.#finish()']] },
+  'hasty-release': {
+    kind: 'consistent',
+    edits: [[lockClaim, 'if (this.#lateUntilMs === undefined) this.#finish()', 'if (true) this.#finish()']]
+  },
   // A release takes the time at which a take was given up for its deadline.
   'short-release': { kind: 'consistent', edits: [['api/client/calls/late-attempts.ts', ' + timeoutMs)', ')']] },
   // A write whose message arrives twice is carried out twice.

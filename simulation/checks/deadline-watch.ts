@@ -90,6 +90,8 @@ export class DeadlineWatch {
     const isForwarded = from !== undefined && actorOf(from) === 'coordinator'
     if (isForwarded) this.#end(from, request.replyTo)
     const deadlineMs = isForwarded ? this.#deadlinesMs.get(id) : endOf(seen)
+    if (deadlineMs !== undefined && endOf(seen) > deadlineMs + floatErrorMs)
+      this.#report(request.key, `${from} forwards the ${request.kind} ${id} with a budget that outlasts its deadline`)
     const roundingMs = this.#encodes ? Math.ceil(budgetMs) - budgetMs : 0
     if (request.kind !== 'get' && deadlineMs !== undefined) this.#deadlinesMs.set(id, deadlineMs + roundingMs)
     if (from !== undefined && threadOf(from) === threadOf(to.address)) this.#arrived(request, seen)

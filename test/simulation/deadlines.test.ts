@@ -6,7 +6,7 @@ import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { DeadlineWatch } from '../../simulation/checks/deadline-watch.ts'
 import { WatchedSystem } from '../../simulation/cluster/watched-system.ts'
 import { runDense } from '../../simulation/dense/dense-run.ts'
-import { denseKinds, denseSeedsOf, drawDenseScenario } from '../../simulation/dense/dense-scenario.ts'
+import { denseSeedsOf, drawDenseScenario } from '../../simulation/dense/dense-scenario.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
 import { settle } from '../../simulation/programs/settling.ts'
@@ -72,7 +72,7 @@ for (const [name, holdUp] of Object.entries(holdUps)) {
   })
 }
 
-for (const kind of denseKinds)
+for (const kind of ['consistent', 'plain'] as const)
   t.test(`I59: a dense run holds up requests, ${kind} → no violation, unless hosts ignore their age`, async t => {
     const scenario = [...denseSeedsOf([kind], 1, 1_000)]
       .map(({ seed }) => drawDenseScenario(seed, kind))
