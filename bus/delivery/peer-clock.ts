@@ -28,7 +28,8 @@ export class PeerClock {
 
   /** What to report in a frame; -Infinity if nothing was heard yet. */
   leadAt(nowMs: number): number {
-    return this.#theirLeadMs - (nowMs - this.#heardMs) * driftShare
+    // The time of a frame whose messages have waited for credit is before `#heardMs`. Drift counts in that direction too.
+    return this.#theirLeadMs - Math.abs(nowMs - this.#heardMs) * driftShare
   }
 
   /** A frame has arrived. @param ownLeadMs -Infinity unless it is about this life of this thread */

@@ -85,7 +85,7 @@ export class DeadlineWatch {
   }
 
   #sent(request: Request, seen: SeenMessage): void {
-    const { from, to, budgetMs } = seen
+    const { from, to, budgetMs = 0 } = seen
     const id = idOf(request.replyTo)
     const isForwarded = from !== undefined && actorOf(from) === 'coordinator'
     if (isForwarded) this.#end(from, request.replyTo)
@@ -174,7 +174,7 @@ function hasValue(request: PutRequest, { value, contentType }: TypedValue): bool
   return isDeflated(contentType) || Buffer.compare(request.value, value) === 0
 }
 
-function endOf({ atMs, budgetMs }: SeenMessage): number {
+function endOf({ atMs, budgetMs = 0 }: SeenMessage): number {
   return budgetMs > 0 ? atMs + budgetMs : Number.POSITIVE_INFINITY
 }
 

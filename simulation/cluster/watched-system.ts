@@ -10,8 +10,8 @@ export interface SeenMessage {
   readonly from: Address | undefined
   readonly to: Ref
   readonly message: Message
-  /** The time that its sender has given it; 0: no deadline. */
-  readonly budgetMs: number
+  /** The time that its sender has given it; 0 or absent: no deadline. */
+  readonly budgetMs?: number
   /** Whether it arrived over a link. */
   readonly isArrival: boolean
 }

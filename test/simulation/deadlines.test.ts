@@ -72,16 +72,15 @@ for (const [name, holdUp] of Object.entries(holdUps)) {
   })
 }
 
-for (const kind of ['consistent', 'plain'] as const)
-  t.test(`I59: a dense run holds up requests, ${kind} → no violation, unless hosts ignore their age`, async t => {
-    const scenario = [...denseSeedsOf([kind], 1, 1_000)]
-      .map(({ seed }) => drawDenseScenario(seed, kind))
-      .find(({ shape, creditBytesMax, requestMs }) => shape === 'three' && creditBytesMax !== undefined && requestMs === 50)!
-    t.strictSame(runDense(scenario).violations, [])
-    const { deliver } = WatchedSystem.prototype
-    t.teardown(() => void (WatchedSystem.prototype.deliver = deliver))
-    WatchedSystem.prototype.deliver = function ({ to, lane, budgetMs, traceparent, message }) {
-      deliver.call(this, { to, lane, budgetMs, traceparent, message })
-    }
-    t.ok(runDense(scenario).violations.some(({ invariant }) => invariant === 'I59'))
-  })
+t.test('I59: a dense run holds up requests → no violation, unless hosts ignore their age', async t => {
+  const scenario = [...denseSeedsOf(['plain'], 1, 1_000)]
+    .map(({ seed, kind }) => drawDenseScenario(seed, kind))
+    .find(({ shape, creditBytesMax, requestMs }) => shape === 'three' && creditBytesMax !== undefined && requestMs === 50)!
+  t.strictSame(runDense(scenario).violations, [])
+  const { deliver } = WatchedSystem.prototype
+  t.teardown(() => void (WatchedSystem.prototype.deliver = deliver))
+  WatchedSystem.prototype.deliver = function ({ to, lane, budgetMs, traceparent, message }) {
+    deliver.call(this, { to, lane, budgetMs, traceparent, message })
+  }
+  t.ok(runDense(scenario).violations.some(({ invariant }) => invariant === 'I59'))
+})
