@@ -1,4 +1,4 @@
-import type { MessageCodec, Reader, Writer } from '../bus/codec.ts'
+import { type Codec, codecRegistry, type MessageCodec, type Reader, type Writer } from '../bus/codec.ts'
 import { dotsLength, readDots, writeDots } from '../model/versions/dot-codec.ts'
 import type { Key } from '../model/key.ts'
 import { at, durabilities, noReplyTo } from './coordinator/wire/options-wire.ts'
@@ -187,3 +187,14 @@ export const wireCodecs: readonly MessageCodec<never>[] = [
   ...gossipCodecs,
   ...feedCodecs
 ]
+
+/** What admin requests send to actors, and what could undo a later change if it were carried out after its timeout. */
+const orders = [
+  ...['set-bucket', 'change-user', 'leave', 'remove', 'remove-datacenter', 'plan', 'order-actor', 'change-log-levels'],
+  ...['remove-group', 'reset-group', 'restore-group', 'skip-group-key', 'reset-lists', 'open-restore']
+]
+
+/** The codec of a host's threads. */
+export function hostCodec(): Codec {
+  return codecRegistry(wireCodecs, { orders })
+}

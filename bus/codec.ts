@@ -40,9 +40,13 @@ export function needsAge({ budgetMs, message }: Envelope, codec: Codec): boolean
 /**
  * The codecs of a cluster. Messages of a kind without a codec are sent as msgpack.
  * @param options.plain false: kinds without a codec are refused in both directions; for doors open to untrusted clients
+ * @param options.orders kinds without a codec that are perishable
  * @throws {RangeError} if a tag is out of range, or a tag or kind is used twice
  */
-export function codecRegistry(list: readonly MessageCodec[] = [], { plain = true }: { readonly plain?: boolean } = {}): Codec {
+export function codecRegistry(
+  list: readonly MessageCodec[] = [],
+  { plain = true, orders = [] }: { readonly plain?: boolean; readonly orders?: readonly string[] } = {}
+): Codec {
   const byKind = new Map<string, MessageCodec>()
   const byTag: (MessageCodec | undefined)[] = new Array(256).fill(undefined)
   for (const codec of list) {
@@ -55,9 +59,9 @@ export function codecRegistry(list: readonly MessageCodec[] = [], { plain = true
     byTag[codec.tag] = codec
     byKind.set(codec.kind, codec)
   }
-  const perishable = list.filter(codec => codec.isPerishable).map(codec => codec.kind)
+  const perishable = new Set([...list.filter(codec => codec.isPerishable).map(codec => codec.kind), ...orders])
   return {
-    isPerishable: ({ kind }) => perishable.includes(kind),
+    isPerishable: ({ kind }) => perishable.has(kind),
     write(message, writer) {
       const codec = byKind.get(message.kind)
       if (codec !== undefined && codec.lacks?.(message) !== true) {

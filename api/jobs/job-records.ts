@@ -47,6 +47,8 @@ export interface CommitTerms {
   readonly timeoutMs?: number
   /** Called just before the write that commits. If it throws, that is not sent. */
   readonly onSend?: () => void
+  /** The timeout of that write, if it is less than `timeoutMs`. It may throw too. */
+  readonly leftMs?: () => number
 }
 
 export interface Committed extends KnownRecord {
@@ -160,7 +162,7 @@ export class JobRecords {
           await Promise.all(writes).catch(asRefusal)
         }
         terms.onSend?.()
-        const written = await this.#swap(key, known.record, record, etag, timeoutMs)
+        const written = await this.#swap(key, known.record, record, etag, terms.leftMs?.() ?? timeoutMs)
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
         const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
         this.onCommit(key, committed, displaced)

@@ -52,8 +52,9 @@ async function get(records: JobRecords, key: string): Promise<string> {
 /** The timeout limits the tries against other writers. So a failed condition is always the request's own. */
 async function write(records: JobRecords, request: JobWrite, ports: JobServicePorts, checkPace: () => void): Promise<string> {
   const { key, value, orders, ifMatch, isCreate } = request
-  const checkTime = (): void => {
-    if (ports.nowMs() - ports.startedMs < ports.timeoutMs) return
+  const checkTime = (): number => {
+    const leftMs = Math.ceil(ports.startedMs + ports.timeoutMs - ports.nowMs())
+    if (leftMs > 0) return Math.min(leftMs, ports.timeoutMs)
     throw errorOf(fault('timeout', `nothing was written within ${ports.timeoutMs} ms: try again`, { outcome: 'refused' }))
   }
   const edit = (record: JobRecord, etag: string): JobRecord => {
@@ -65,6 +66,6 @@ async function write(records: JobRecords, request: JobWrite, ports: JobServicePo
   }
   const known = await records.read(key).catch(asRefusal)
   checkPace()
-  const { etag } = await records.commit(key, edit, { known, attemptsMax: Number.POSITIVE_INFINITY, onSend: checkTime })
+  const { etag } = await records.commit(key, edit, { known, attemptsMax: Number.POSITIVE_INFINITY, leftMs: checkTime })
   return JSON.stringify({ etag: `"${etag}"` })
 }

@@ -149,7 +149,8 @@ export class Inbox {
     if ((flags & hasNote) === 0) return void ledger?.without(sender)
     const { timeMs, leadMs, id, sent, peer, taken } = readNote(reader)
     const account = ledger?.take(sender, id, sent, peer, taken, (flags & isAsking) !== 0)
-    if (ledger === undefined || (flags & hasTimes) === 0) return undefined
+    // A frame for every host has no account, and so cannot be dated.
+    if (ledger === undefined || id === 0 || (flags & hasTimes) === 0) return undefined
     if (!(Math.abs(timeMs) < timeMsMax && leadMs < timeMsMax)) reader.fail('its times are not those of a clock')
     const nowMs = ledger.now()
     // An earlier life of this thread had another clock.

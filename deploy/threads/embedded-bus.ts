@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { MessagePort } from 'node:worker_threads'
-import { wireCodecs } from '../../actors/wire.ts'
+import { hostCodec } from '../../actors/wire.ts'
 import { type Envelope, hostOf, isToken, type Receiver, type ThreadAddress, threadAddressOf, threadOf } from '../../bus/bus.ts'
-import { codecRegistry } from '../../bus/codec.ts'
 import { EncodedBus, type Frame, frameTo } from '../../bus/delivery/encoded-bus.ts'
 import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import { PortBus } from '../../runtime/threads/port-bus.ts'
@@ -55,7 +54,7 @@ export class EmbeddedBus extends EncodedBus {
 
   constructor(thread: ThreadAddress, port: MessagePort) {
     const routes = new GuestRoutes(new PortBus(thread, port))
-    super(routes, codecRegistry(wireCodecs))
+    super(routes, hostCodec())
     this.#routes = routes
   }
 

@@ -48,7 +48,7 @@ export class StartingBus extends WrappedBus {
     while (held.length > 0 && (this.#isOpen || held.length > heldMessagesMax || nowMs - held[0]!.atMs >= heldMsMax)) {
       const { envelope, atMs } = held.shift()!
       const leftMs = envelope.budgetMs - (nowMs - atMs)
-      if (envelope.budgetMs === 0) receiver.deliver(envelope)
+      if (envelope.budgetMs === 0 || envelope.ageMs !== undefined) receiver.deliver(envelope)
       else if (leftMs > 0) receiver.deliver({ ...envelope, budgetMs: leftMs })
     }
     if (held.length === 0 || this.#isPolling) return

@@ -1,6 +1,6 @@
 import { clientCodecs } from '../../actors/coordinator/wire/request-wire.ts'
 import { feedCodecs } from '../../actors/feed/feed-wire.ts'
-import { wireCodecs } from '../../actors/wire.ts'
+import { hostCodec } from '../../actors/wire.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
@@ -36,7 +36,7 @@ export async function threadBus(
     ...serverAccessOf(settings, credentials),
     scheme: subjectScheme(settings.host.cluster, door),
     thread: address,
-    codec: door === 'a' ? codecRegistry(wireCodecs) : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
+    codec: door === 'a' ? hostCodec() : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
     waitForServer: true,
     ...(isDirect ? { direct: { isFull: () => isAtReserve('links'), reach: address => address, endpoints: settings } } : {}),
     onMalformed: error => log.warn({ error: error.message }, 'a message that could not be decoded was dropped'),

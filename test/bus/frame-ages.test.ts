@@ -1,4 +1,5 @@
 import t from 'tap'
+import { hostCodec } from '../../actors/wire.ts'
 import { addressOf, type Envelope, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { Codec } from '../../bus/codec.ts'
 import { Inbox } from '../../bus/delivery/inbox.ts'
@@ -91,6 +92,14 @@ for (const bytes of [1, 2 * limits.busMessageBytesMax])
       t.strictSame(exchange(a, b), [[3_000, 0], []])
     }
   )
+
+t.test("ages: an operator's order to an actor → perishable like a write; a copy of a record is not", async t => {
+  const kinds = ['put', 'delete', 'set-bucket', 'change-user', 'replicate', 'vote', 'get']
+  t.strictSame(
+    kinds.filter(kind => hostCodec().isPerishable!({ kind })),
+    kinds.slice(0, 4)
+  )
+})
 
 t.test('ages: a message waits for credit → that time counts', async t => {
   const { a, b, pass } = acquainted()

@@ -38,7 +38,8 @@ t.test('snapshots: all hosts lose the one write that a consumer has just got →
 })
 
 t.test('snapshots: the host that reported the lost write starts last, after further changes → a gap', async t => {
-  const rig = afterOneWrite(2, all)
+  // With this seed, h1 is the one that reports it.
+  const rig = afterOneWrite(7, all)
   for (const host of ['h2', 'h3']) rig.cluster.start(host)
   rig.wait(20_000)
   for (let count = 0; count < 12; count++) rig.set(`later${count}`, '1')
