@@ -1,7 +1,7 @@
 // What a test may need beyond Node. Each `unless…` tries an ability, and returns the reason to skip, or false. The user id does not
 // tell: in a container, root may not mount.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 
@@ -9,9 +9,16 @@ type Skip = string | false
 
 const trials = new Map<string, Skip>()
 
-/** The folder on the PATH that has the program. */
+/** The first folder on PATH that has the program. */
 export function folderOf(program: string): string | undefined {
-  return (process.env['PATH'] ?? '').split(delimiter).find(folder => existsSync(join(folder, program)))
+  return (process.env['PATH'] ?? '').split(delimiter).find(folder => {
+    try {
+      accessSync(join(folder, program), constants.X_OK)
+      return true
+    } catch {
+      return false
+    }
+  })
 }
 
 export function unless(...programs: string[]): Skip {
@@ -29,6 +36,16 @@ export function unlessPowerCuts(): Skip {
 
 export function unlessChangingOwners(): Skip {
   return unlessAbleTo('give a file to another user', 'touch file && chown 4242:4242 file')
+}
+
+/** Words for `env`, after which a program is bound by the permissions of files, even as root. */
+export const boundByPermissions = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override', '--inh-caps=-all'] : []
+
+export function unlessBoundByPermissions(): Skip {
+  return unlessAbleTo(
+    'give up its right to write everywhere',
+    `mkdir -m 500 shut && env ${boundByPermissions.join(' ')} sh -c '! mkdir shut/in'`
+  )
 }
 
 /** Runs the script once for each process, in an empty folder. */

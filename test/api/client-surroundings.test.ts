@@ -11,9 +11,9 @@ import { ClusterConnection } from '../../api/client/connection/cluster-connectio
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { greetingServers } from '../../bus/nats/server-search.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { folderFor, natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
 import { type Treatment, unsteadyFront } from '../bus/unsteady-front.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { rejectsWith, throwsWith } from '../patterns.ts'
 
 async function clientOf(t: Test, server: string, tls?: TlsOptions): Promise<ClusterConnection> {
@@ -31,7 +31,7 @@ async function clientOf(t: Test, server: string, tls?: TlsOptions): Promise<Clus
 /** A new authority with one certificate. */
 async function authorityFor(t: Test) {
   const directory = await folderFor(t)
-  await makeCertificates({ directory, hosts: ['127.0.0.1'], names: [], days: 2 })
+  await issueAll({ directory, hosts: ['127.0.0.1'], names: [], days: 2 })
   return {
     caFile: join(directory, 'ca.pem'),
     certFile: join(directory, '127.0.0.1.pem'),

@@ -3,6 +3,8 @@ import { delimiter, join } from 'node:path'
 import { type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { withHome } from '../own-home.ts'
 
 const names = ['chromium', 'chromium-browser', 'google-chrome']
 /** Nothing that the browser does by itself may reach other machines. */
@@ -44,7 +46,7 @@ export async function openBrowser(
   t: Test,
   executablePath: string
 ): Promise<(url: string, options?: BrowserContextOptions) => Promise<Page>> {
-  const browser = await chromium.launch({ executablePath, args: quiet })
+  const browser = await chromium.launch({ executablePath, args: quiet, env: withHome(temporaryDirectory(t)) })
   t.teardown(() => browser.close())
   return async (url, options = {}) => {
     const context = await browser.newContext({ viewport: { width: 1_280, height: 900 }, ...options })

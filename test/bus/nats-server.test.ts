@@ -14,8 +14,8 @@ import { findNatsServer } from '../../bus/server/nats-binary.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { type NatsExit, NatsServer } from '../../bus/server/nats-server.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { contractCodec, envelopeTo, numberedMessage, Recorder } from '../contract/bus-harness.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { rejectsWith } from '../patterns.ts'
 import { anyPorts, folderFor, natsBinary, natsServerFor, ownPorts, routesOf } from './nats-fixture.ts'
 
@@ -107,7 +107,7 @@ t.test('nats-server: bound to all addresses without TLS, application credentials
   const directory = await folderFor(t)
   const base = { binary: await natsBinary(), name: 'a', cluster: 'carillon', directory, ports: anyPorts, bindHost: '0.0.0.0' }
   const certificates = await folderFor(t)
-  await makeCertificates({ directory: certificates, hosts: ['a'], names: [], days: 2 })
+  await issueAll({ directory: certificates, hosts: ['a'], names: [], days: 2 })
   const file = (name: string): string => join(certificates, name)
   const whole = {
     application: { user: 'app', password: 'a-token' },

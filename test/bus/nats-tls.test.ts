@@ -8,7 +8,7 @@ import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsTls, type ServerTlsFiles, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { folderFor, natsServerFor, peersOf } from './nats-fixture.ts'
 
 interface Authority {
@@ -19,7 +19,7 @@ interface Authority {
 
 async function authorityFor(t: Test, hosts: readonly string[]): Promise<Authority> {
   const directory = await folderFor(t)
-  await makeCertificates({ directory, hosts, names: [], days: 2 })
+  await issueAll({ directory, hosts, names: [], days: 2 })
   const text = (name: string): string => readFileSync(join(directory, name), 'utf8')
   const ca = text('ca.pem')
   return {
@@ -97,7 +97,7 @@ t.test(
 
 t.test('I25: a server with a certificate for another host → refused, unless the client expects that name', async t => {
   const authority = await authorityFor(t, ['other.example'])
-  // Every certificate of `makeCertificates` is also valid for 127.0.0.1.
+  // Every certificate of `issueAll` is also valid for 127.0.0.1.
   const server = await natsServerFor(t, { tls: authority.files('other.example'), application })
   await (await attempt(server.url, { ca: authority.ca })).close()
   const url = server.url.replace('127.0.0.1', '127.0.0.2')

@@ -54,7 +54,7 @@ async function watch(
 async function impatient(t: Test): Promise<{ path: string; version: string }> {
   const real = await natsBinary()
   const path = join(await folderFor(t), 'nats-server')
-  const script = `#!/bin/sh\nsed -i 's/connect_retries: [0-9]*/connect_retries: 1/' "$2"\nexec ${real.path} "$@"\n`
+  const script = `#!/bin/sh\nsed -i 's/connect_retries: [0-9]*/connect_retries: 1/' "$2"\nexec "${real.path}" "$@"\n`
   await writeFile(path, script)
   await chmod(path, 0o755)
   return { ...real, path }

@@ -1,9 +1,11 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import t from 'tap'
 import { wholeProgram } from '../../cli/command-line.ts'
 import { type Shell, shells, wordsOf } from '../../cli/completion-scripts.ts'
+import { unless } from '../abilities.ts'
+import { withHome } from '../own-home.ts'
 import { oneHostDown, stopHosts, TestCluster } from './test-cluster.ts'
 import { chunksOf, entries, run, TestTerminal } from './test-terminal.ts'
 
@@ -90,27 +92,22 @@ zpty -r z out '*ready2*'; zpty -w -n z '${line}'$'\\t'; zpty -r z out '*${wanted
 }
 
 for (const shell of shells) {
-  const isThere = spawnSync(shell, ['--version']).status === 0
-  t.test(
-    `completion in ${shell}: a subcommand and a choice are completed`,
-    { skip: isThere ? false : `${shell} is not installed` },
-    async t => {
-      const folder = t.testdir()
-      const program = join(folder, 'carillon')
-      writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${resolve('build/deploy/carillon.js')}" "$@"\n`)
-      chmodSync(program, 0o755)
-      for (const [line, wanted] of [
-        ['carillon bucket g', 'get'],
-        ['carillon get --consistency loc', 'local_quorum']
-      ] as const) {
-        t.ok((await outputOf(shell, asked[shell](line, wanted), folder)).includes(wanted), line)
-      }
+  t.test(`completion in ${shell}: a subcommand and a choice are completed`, { skip: unless(shell) }, async t => {
+    const folder = t.testdir()
+    const program = join(folder, 'carillon')
+    writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${resolve('build/deploy/carillon.js')}" "$@"\n`)
+    chmodSync(program, 0o755)
+    for (const [line, wanted] of [
+      ['carillon bucket g', 'get'],
+      ['carillon get --consistency loc', 'local_quorum']
+    ] as const) {
+      t.ok((await outputOf(shell, asked[shell](line, wanted), folder)).includes(wanted), line)
     }
-  )
+  })
 }
 
 function outputOf(shell: Shell, words: readonly string[], folder: string): Promise<string> {
-  const environment = { ...process.env, PATH: `${folder}:${process.env['PATH']}`, TERM: 'xterm', HOME: folder }
+  const environment = { ...withHome(folder), PATH: `${folder}:${process.env['PATH']}`, TERM: 'xterm' }
   const child = spawn(shell, words, { env: environment, stdio: ['ignore', 'pipe', 'pipe'], timeout: 60_000 })
   const chunks: Buffer[] = []
   child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))

@@ -18,6 +18,7 @@ import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-terminal.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { fullAccess } from '../../model/access/access.ts'
+import { unless } from '../abilities.ts'
 import { MemoryHosts } from '../api/memory-hosts.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { shortenAuthority } from '../deploy/certificate-files.ts'
@@ -87,51 +88,59 @@ t.test('carillon token → 256 random bits, different each time', async t => {
   t.not(one.out, two.out)
 })
 
-t.test('carillon certificates: valid host names → a certificate and key for each; invalid names → refused', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'carillon-credentials-'))
-  t.teardown(() => rmSync(folder, { recursive: true }))
-  const terminal = new TestTerminal()
-  const status = await run(
-    terminal,
-    'certificates',
-    folder,
-    '--hosts',
-    'a.example, 10.0.0.1',
-    '--san',
-    '*.example',
-    '--days',
-    '3'
-  )
-  t.equal(status, 0, terminal.err)
-  const files = ['ca-key', 'ca', 'a.example-key', 'a.example', '10.0.0.1-key', '10.0.0.1']
-  t.equal(terminal.out, files.map(name => `${join(folder, name)}.pem\n`).join(''))
-  for (const hosts of ['', 'a b', '../x', 'a,\nsubjectAltName=DNS:evil', '-x', 'a/b'])
-    t.equal(await run(new TestTerminal(), 'certificates', folder, `--hosts=${hosts}`), 2, hosts)
-  t.equal(await run(new TestTerminal(), 'certificates', folder, '--hosts', 'ca'), 1)
-})
-
-t.test('carillon certificates: renewals → a new authority outlasts them; one that expires first gets a warning', async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'carillon-credentials-'))
-  t.teardown(() => rmSync(folder, { recursive: true }))
-  const issued = async (host: string, days: number) => {
+t.test(
+  'carillon certificates: valid host names → a certificate and key for each; invalid names → refused',
+  { skip: unless('openssl') },
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'carillon-credentials-'))
+    t.teardown(() => rmSync(folder, { recursive: true }))
     const terminal = new TestTerminal()
-    return { status: await run(terminal, 'certificates', folder, '--hosts', host, '--days', `${days}`), err: terminal.err }
+    const status = await run(
+      terminal,
+      'certificates',
+      folder,
+      '--hosts',
+      'a.example, 10.0.0.1',
+      '--san',
+      '*.example',
+      '--days',
+      '3'
+    )
+    t.equal(status, 0, terminal.err)
+    const files = ['ca-key', 'ca', 'a.example-key', 'a.example', '10.0.0.1-key', '10.0.0.1']
+    t.equal(terminal.out, files.map(name => `${join(folder, name)}.pem\n`).join(''))
+    for (const hosts of ['', 'a b', '../x', 'a,\nsubjectAltName=DNS:evil', '-x', 'a/b'])
+      t.equal(await run(new TestTerminal(), 'certificates', folder, `--hosts=${hosts}`), 2, hosts)
+    t.equal(await run(new TestTerminal(), 'certificates', folder, '--hosts', 'ca'), 1)
   }
-  const endOf = (name: string): number => Date.parse(new X509Certificate(readFileSync(join(folder, name))).validTo)
-  t.strictSame(await issued('first', 2), { status: 0, err: '' })
-  t.strictSame(await issued('second', 3_650), { status: 0, err: '' })
-  t.ok(endOf('ca.pem') > endOf('second.pem'))
-  shortenAuthority(folder, 5)
-  t.strictSame(await issued('third', 4), { status: 0, err: '' })
-  fits(t, await issued('fourth', 6), {
-    status: 0,
-    err: /^warning: the authority in .*ca\.pem expires on .*: replace the authority/
-  })
-  const later = Date.now() + 6 * 86_400_000
-  t.capture(Date, 'now', () => later)
-  fits(t, await issued('fifth', 1), { status: 1, err: /the authority in .* expired on/ })
-  t.notOk(existsSync(join(folder, 'fifth.pem')))
-})
+)
+
+t.test(
+  'carillon certificates: renewals → a new authority outlasts them; one that expires first gets a warning',
+  { skip: unless('openssl') },
+  async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'carillon-credentials-'))
+    t.teardown(() => rmSync(folder, { recursive: true }))
+    const issued = async (host: string, days: number) => {
+      const terminal = new TestTerminal()
+      return { status: await run(terminal, 'certificates', folder, '--hosts', host, '--days', `${days}`), err: terminal.err }
+    }
+    const endOf = (name: string): number => Date.parse(new X509Certificate(readFileSync(join(folder, name))).validTo)
+    t.strictSame(await issued('first', 2), { status: 0, err: '' })
+    t.strictSame(await issued('second', 3_650), { status: 0, err: '' })
+    t.ok(endOf('ca.pem') > endOf('second.pem'))
+    shortenAuthority(folder, 5)
+    t.strictSame(await issued('third', 4), { status: 0, err: '' })
+    fits(t, await issued('fourth', 6), {
+      status: 0,
+      err: /^warning: the authority in .*ca\.pem expires on .*: replace the authority/
+    })
+    const later = Date.now() + 6 * 86_400_000
+    t.capture(Date, 'now', () => later)
+    fits(t, await issued('fifth', 1), { status: 1, err: /the authority in .* expired on/ })
+    t.notOk(existsSync(join(folder, 'fifth.pem')))
+  }
+)
 
 t.test('process title: a command line with secrets → the title hides them', async t => {
   t.equal(concealedTitle(['get', 'k', '--token', 'abc']), 'carillon get k --token ********')
@@ -154,41 +163,49 @@ t.test('an address with a password, in any form → client and command refuse it
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777
 
-t.test('carillon init: zones and ports → each host’s settings have them, and the admin’s token is in a private file', async t => {
-  const folder = join(temporaryDirectory(t), 'cluster')
-  const init = ['init', folder, '--hosts', 'a.example,b.example', '--cluster', 'shop']
-  for (const [words, why] of [
-    ['--zones r1', /1 zone for 2 hosts/],
-    ['--zones r1,r/2', /Expected names/],
-    ['--http-port 7420', /--http-port and --nats-port are both 7420/],
-    ['--route-port 0', /from 1 to 65535/]
-  ] as const) {
-    const refused = new TestTerminal()
-    t.equal(await run(refused, ...init, ...words.split(' ')), 2)
-    fits(t, refused.err, why)
+t.test(
+  'carillon init: zones and ports → each host’s settings have them, and the admin’s token is in a private file',
+  { skip: unless('openssl') },
+  async t => {
+    const folder = join(temporaryDirectory(t), 'cluster')
+    const init = ['init', folder, '--hosts', 'a.example,b.example', '--cluster', 'shop']
+    for (const [words, why] of [
+      ['--zones r1', /1 zone for 2 hosts/],
+      ['--zones r1,r/2', /Expected names/],
+      ['--http-port 7420', /--http-port and --nats-port are both 7420/],
+      ['--route-port 0', /from 1 to 65535/]
+    ] as const) {
+      const refused = new TestTerminal()
+      t.equal(await run(refused, ...init, ...words.split(' ')), 2)
+      fits(t, refused.err, why)
+    }
+    t.notOk(existsSync(folder))
+    const terminal = new TestTerminal()
+    const options = '--zones 1,r2 --http-port 8000 --nats-port 8100 --links-port 8200 --route-port 8300 --monitor-port 0'
+    t.equal(await run(terminal, ...init, ...options.split(' ')), 0, terminal.err)
+    const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
+    const ports = { httpPort: 8000, natsPort: 8100, linksPort: 8200, routePort: 8300, monitorPort: 0, foundingHosts: 2 }
+    const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
+    fits(t, a, { ...ports, zone: '1' })
+    fits(t, b, { ...ports, zone: 'r2' })
+    t.same([a!.join, b!.join], [[], ['a.example:8300']])
+    for (const name of ['client.env', 'b/client.env'])
+      t.equal(text(name), 'CARILLON_SERVERS=tls://a.example:8100,tls://b.example:8100\nCARILLON_CLUSTER=shop\n')
+    t.equal(await run(new TestTerminal(), ...init), 1, 'a second run changes nothing')
+    t.same([text('admin.token'), text('a/token'), modeOf(join(folder, 'admin.token'))], [terminal.out, terminal.out, 0o600])
   }
-  t.notOk(existsSync(folder))
-  const terminal = new TestTerminal()
-  const options = '--zones 1,r2 --http-port 8000 --nats-port 8100 --links-port 8200 --route-port 8300 --monitor-port 0'
-  t.equal(await run(terminal, ...init, ...options.split(' ')), 0, terminal.err)
-  const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
-  const ports = { httpPort: 8000, natsPort: 8100, linksPort: 8200, routePort: 8300, monitorPort: 0, foundingHosts: 2 }
-  const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
-  fits(t, a, { ...ports, zone: '1' })
-  fits(t, b, { ...ports, zone: 'r2' })
-  t.same([a!.join, b!.join], [[], ['a.example:8300']])
-  for (const name of ['client.env', 'b/client.env'])
-    t.equal(text(name), 'CARILLON_SERVERS=tls://a.example:8100,tls://b.example:8100\nCARILLON_CLUSTER=shop\n')
-  t.equal(await run(new TestTerminal(), ...init), 1, 'a second run changes nothing')
-  t.same([text('admin.token'), text('a/token'), modeOf(join(folder, 'admin.token'))], [terminal.out, terminal.out, 0o600])
-})
+)
 
-t.test('carillon init: three hosts in two zones → the placement is teams, so that they form when a third zone joins', async t => {
-  const folder = join(temporaryDirectory(t), 'cluster')
-  t.equal(await run(new TestTerminal(), 'init', folder, '--hosts', 'a.example,b.example,c.example', '--zones', 'r1,r2,r1'), 0)
-  for (const name of ['a', 'b', 'c'])
-    t.equal(settingsOf({}, readFileSync(join(folder, name, 'carillon.yaml'), 'utf8')).placement, 'teams')
-})
+t.test(
+  'carillon init: three hosts in two zones → the placement is teams, so that they form when a third zone joins',
+  { skip: unless('openssl') },
+  async t => {
+    const folder = join(temporaryDirectory(t), 'cluster')
+    t.equal(await run(new TestTerminal(), 'init', folder, '--hosts', 'a.example,b.example,c.example', '--zones', 'r1,r2,r1'), 0)
+    for (const name of ['a', 'b', 'c'])
+      t.equal(settingsOf({}, readFileSync(join(folder, name, 'carillon.yaml'), 'utf8')).placement, 'teams')
+  }
+)
 
 t.test('carillon user add, rotate --out → a private file has the token; a refusal changes neither file nor user', async t => {
   const store = new MemoryHosts({ hosts: ['a'] })

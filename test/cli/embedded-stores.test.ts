@@ -19,6 +19,7 @@ import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { NeededKeys } from '../../deploy/disk/host-encryption.ts'
 import { AbortError, BadRequest, openStore, Unavailable } from '../../index.ts'
 import { withState } from '../../model/membership/membership.ts'
+import { unlessChangingOwners } from '../abilities.ts'
 import { browserPath, openBrowser, visit } from '../browser/browser-rig.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { fits, including } from '../patterns.ts'
@@ -109,7 +110,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     }
   })
 
-  await t.test('another user’s store → refused, even for root', { skip: process.geteuid?.() !== 0 && 'needs root' }, async t => {
+  await t.test('another user’s store → refused, even for root', { skip: unlessChangingOwners() }, async t => {
     const [own, volume] = [join(root, 'own'), join(root, 'volume')]
     mkdirSync(own)
     cpSync(join(data, 'identity.state'), join(volume, 'identity.state'))

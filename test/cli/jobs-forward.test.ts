@@ -10,9 +10,9 @@ import type { Job } from '../../api/jobs/job-options.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { folderFor, natsServerFor } from '../bus/nats-fixture.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { fits } from '../patterns.ts'
 import { jobReceiver } from './job-receiver.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -112,7 +112,7 @@ t.test(
 
 t.test('jobs forward over TLS: the service is reached only if its authority is trusted', async t => {
   const directory = await folderFor(t)
-  await makeCertificates({ directory, hosts: ['a'], names: [], days: 2 })
+  await issueAll({ directory, hosts: ['a'], names: [], days: 2 })
   const [caFile, certFile, keyFile] = [join(directory, 'ca.pem'), join(directory, 'a.pem'), join(directory, 'a-key.pem')]
   const server = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (_, reply) =>
     reply.writeHead(422).end()

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import type { Host } from '../../deploy/host.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { askTls, type Secured } from './secured-rig.ts'
 
@@ -27,7 +27,7 @@ export async function certificateLogins(t: Test, { host, secured, admin }: Place
     t.ok(answer.status < 300, answer.body)
   }
   await send('POST', '/api/v1/users', { user: 'shop', role: 'writer', grants: ['mine'] })
-  await makeCertificates({ directory, hosts: [], names: [], users: ['shop', 'nobody'], cluster: 'carillon', days: 2 })
+  await issueAll({ directory, hosts: [], names: [], users: ['shop', 'nobody'], cluster: 'carillon', days: 2 })
   const tlsOf = (user: string) => {
     const file = (end: string): string => readFileSync(join(directory, `user-${user}${end}.pem`), 'utf8')
     return { ca, cert: file(''), key: file('-key') }

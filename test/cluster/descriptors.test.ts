@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../index.ts'
+import { unless } from '../abilities.ts'
 import { freeBasePort, inject, startCluster, temporaryDirectory } from './cluster-rig.ts'
 
 const program = fileURLToPath(new URL('./starved-program.js', import.meta.url))
@@ -20,7 +21,7 @@ for (const mode of ['alone', 'shared'])
     t.strictSame(JSON.parse(stdout), { open: 'failed', first: round, second: round, close: 'done', reopen: 'failed', lost: [] })
   })
 
-const skip = process.platform !== 'linux' && 'needs prlimit'
+const skip = unless('prlimit')
 
 t.test('a host: more connections than descriptors, then no descriptor while a thread ends → it lives', { skip }, async t => {
   const token = 'a-token-of-this-test-0123456789abcdef'

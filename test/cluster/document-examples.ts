@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { folderOf } from '../abilities.ts'
 
 export const exampleMsMax = 60_000
 
@@ -32,6 +34,12 @@ export function patternOf(printed: string): RegExp {
 export function ofThisBuild(code: string): string {
   const entry = new URL('../../index.js', import.meta.url).href
   return import.meta.resolve('carillon') === entry ? code : code.replace("'carillon'", `'${entry}'`)
+}
+
+/** Runs commands of the manual in a shell. If curl is missing, Node stands in for it. */
+export function runInShell(script: string): Promise<string> {
+  const standIn = folderOf('curl') === undefined ? 'node=$0 program=$1; curl() { "$node" "$program" "$@"; }\n' : ''
+  return run('sh', ['-c', standIn + script, process.execPath, fileURLToPath(new URL('./node-curl.js', import.meta.url))])
 }
 
 export function run(program: string, args: readonly string[], timeoutMs = exampleMsMax): Promise<string> {

@@ -7,7 +7,7 @@ import { Timeout } from '../../api/client/errors.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
-import { examplesOf, ofThisBuild, run } from './document-examples.ts'
+import { examplesOf, ofThisBuild, run, runInShell } from './document-examples.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const path = '/api/v1/buckets/_locks'
@@ -58,7 +58,7 @@ export async function locks(t: Test, { http, raw, stores, cluster }: DoorRig): P
 
   const [address = '', ...curls] = codeOf('curl').replace('7071', `${cluster.hosts[1]!.httpPort}`).split('\n')
   const overHttp = async (step: number, etag: string): Promise<Step> => {
-    const printed = await run('sh', ['-c', `ME=me ETAG='${etag}'\n${address.replace('localhost', '127.0.0.1')}\n${curls[step]}`])
+    const printed = await runInShell(`ME=me ETAG='${etag}'\n${address.replace('localhost', '127.0.0.1')}\n${curls[step]}`)
     const headerOf = (name: string): string => new RegExp(`^${name}: (.*)$`, 'mi').exec(printed)?.[1] ?? ''
     return { isDone: /^HTTP\S+ 20/.test(printed), etag: headerOf('etag'), fence: Number(headerOf('carillon-fence')) }
   }

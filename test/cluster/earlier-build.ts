@@ -75,7 +75,8 @@ async function installDropped(folder: string): Promise<void> {
   if (dropped.length === 0) return
   const only = { dependencies: Object.fromEntries(dropped), devDependencies: {}, optionalDependencies: {}, overrides: {} }
   writeFileSync(path, JSON.stringify({ ...manifest, ...only }))
-  await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'], { cwd: folder })
+  const cache = join(root, '.setup', 'npm-cache')
+  await run('npm', ['ci', '--cache', cache, '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'], { cwd: folder })
 }
 
 async function compile(folder: string): Promise<void> {

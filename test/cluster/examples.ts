@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../index.ts'
+import { unless } from '../abilities.ts'
 import { keyvContract, rateLimitContract, sessionContract } from '../api/adapter-contract.ts'
 import { root } from '../project/checkout.ts'
 import { run } from './document-examples.ts'
@@ -71,7 +72,7 @@ export async function examples(t: Test, cluster: DevCluster): Promise<void> {
     shopOnFolder
   )
 
-  const python = spawnSync('python3', ['--version']).status === 0 ? false : 'python3 is not installed'
+  const python = unless('python3')
   await t.test('examples/python: two concurrent changes, then a third → all three stay', { skip: python }, async t => {
     const { hostname, port } = new URL(server)
     t.equal(

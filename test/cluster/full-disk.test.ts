@@ -8,9 +8,10 @@ import { until } from '../../bench/targets/waiting.ts'
 import { connect, openStore, type Store, type StoreError } from '../../index.ts'
 import { segmentsIn } from '../../storage/log/log-position.ts'
 import { segmentFile } from '../../storage/log/log-segment.ts'
+import { unlessMounting } from '../abilities.ts'
 import { CarillonProcess, hostWords } from './carillon-process.ts'
 import { allActors } from './door-shapes.ts'
-import { fillDisk, mounted, needsRoot } from './full-disk.ts'
+import { fillDisk, mounted } from './full-disk.ts'
 
 const timeoutMs = 30_000
 const sizes = [200, 1_000, 3_000, 9_000]
@@ -104,30 +105,38 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
   return acknowledged
 }
 
-t.test('an embedded store: its disk is full twice, and at its close → it goes on, and loses no write', needsRoot(), async t => {
-  const disk = mounted(t, 'size=120m')
-  const options = { data: join(disk, 'data'), timeoutMs }
-  let store = await openStore(options)
-  t.teardown(() => store.close())
-  const keys = await outlast(t, disk, store, () => store.close())
-  store = await openStore(options)
-  t.same(await lostOf(store, keys), [])
-})
-
-t.test('a host: its disk is full twice, and at its stop → it goes on, and loses no write', needsRoot(), async t => {
-  const disk = mounted(t, 'size=120m')
-  const { nats, words } = await hostWords(join(disk, 'data'))
-  const start = async () => {
-    const host = new CarillonProcess(t, words)
-    await host.says(/the host runs/)
-    const store = await connect({ servers: nats, timeoutMs })
+t.test(
+  'an embedded store: its disk is full twice, and at its close → it goes on, and loses no write',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=120m')
+    const options = { data: join(disk, 'data'), timeoutMs }
+    let store = await openStore(options)
     t.teardown(() => store.close())
-    return { host, store }
+    const keys = await outlast(t, disk, store, () => store.close())
+    store = await openStore(options)
+    t.same(await lostOf(store, keys), [])
   }
-  const { host, store } = await start()
-  const keys = await outlast(t, disk, store, () => store.close().then(() => host.signal('SIGTERM')))
-  t.same(await host.ended, { status: 0, signal: null })
-  t.equal(host.err.match(/the table can be written again/g)?.length, 2)
-  t.notMatch(host.err, /Write error|Input\/output error|crashed/, 'no write of LMDB failed')
-  t.same(await lostOf((await start()).store, keys), [])
-})
+)
+
+t.test(
+  'a host: its disk is full twice, and at its stop → it goes on, and loses no write',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=120m')
+    const { nats, words } = await hostWords(join(disk, 'data'))
+    const start = async () => {
+      const host = new CarillonProcess(t, words)
+      await host.says(/the host runs/)
+      const store = await connect({ servers: nats, timeoutMs })
+      t.teardown(() => store.close())
+      return { host, store }
+    }
+    const { host, store } = await start()
+    const keys = await outlast(t, disk, store, () => store.close().then(() => host.signal('SIGTERM')))
+    t.same(await host.ended, { status: 0, signal: null })
+    t.equal(host.err.match(/the table can be written again/g)?.length, 2)
+    t.notMatch(host.err, /Write error|Input\/output error|crashed/, 'no write of LMDB failed')
+    t.same(await lostOf((await start()).store, keys), [])
+  }
+)

@@ -6,13 +6,6 @@ import { temporaryDirectory } from './cluster-rig.ts'
 /** Larger than any disk that a test mounts. */
 const bytesAtFirst = 64 * 1024 * 1024
 
-const isRoot = process.getuid?.() === 0 && process.platform === 'linux'
-
-/** Options for a test that mounts a disk. Each test needs its own, since tap changes them. */
-export function needsRoot(): { readonly skip?: string } {
-  return isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' }
-}
-
 /** A folder with a tmpfs of its own, until the test ends. */
 export function mounted(t: Test, options: string): string {
   const folder = temporaryDirectory(t)

@@ -1,4 +1,4 @@
-import { execFile, spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -10,6 +10,8 @@ import { isServing, type RingView } from '../../actors/ring/ring-view.ts'
 import { connect } from '../../api/client/client.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { unless } from '../abilities.ts'
+import { withHome } from '../own-home.ts'
 import { root } from '../project/checkout.ts'
 import { keyExamples } from '../project/key-examples.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
@@ -26,14 +28,14 @@ export const token = 'the-token-of-the-go-writers-cluster'
 
 /** Why the tests of the Go client are skipped, or false. */
 export const lacksGo =
-  (spawnSync('go', ['version']).status !== 0 || !existsSync(join(goPath, 'src/github.com/nats-io/nats.go'))) &&
+  (unless('go', 'gofmt') !== false || !existsSync(join(goPath, 'src/github.com/nats-io/nats.go'))) &&
   'Go or nats.go is not installed: apt install golang-go golang-github-nats-io-go-nats-dev'
 
 /** @returns the path of the example's program, with go-writers.go added */
 export async function buildGoExample(t: Test): Promise<string> {
   const cwd = temporaryDirectory(t)
   for (const file of goFiles) copyFileSync(file, join(cwd, basename(file)))
-  const env = { GOCACHE: join(cwd, 'cache'), ...process.env, GO111MODULE: 'off', GOPATH: goPath, CGO_ENABLED: '0', GOGC: '400' }
+  const env = { ...withHome(cwd), GO111MODULE: 'off', GOPATH: goPath, CGO_ENABLED: '0', GOGC: '400' }
   await run('go', ['build', '-o', 'example', '.'], { cwd, env })
   return join(cwd, 'example')
 }

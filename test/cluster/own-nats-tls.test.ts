@@ -8,8 +8,8 @@ import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { busTlsOf } from '../../deploy/nats/bus-tls.ts'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { connect, startHost } from '../../index.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { startServer } from './company-nats.ts'
@@ -19,7 +19,7 @@ const small = { name: 'a', httpPort: 0, threads: 1, partitions: 8, logLevel: 'er
 const program = fileURLToPath(new URL('../../deploy/carillon.js', import.meta.url))
 
 async function authorityIn(directory: string) {
-  await makeCertificates({ directory, hosts: ['a'], names: [], days: 90 })
+  await issueAll({ directory, hosts: ['a'], names: [], days: 90 })
   const files = { ca: join(directory, 'ca.pem'), cert: join(directory, 'a.pem'), key: join(directory, 'a-key.pem') }
   const text = (path: string): string => readFileSync(path, 'utf8')
   return { ...files, texts: { ca: text(files.ca), cert: text(files.cert), key: text(files.key) } }

@@ -1,22 +1,22 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { unless } from '../abilities.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 
 const records = 1_000
 const converter = fileURLToPath(new URL('../../examples/packages/to-ndjson.js', import.meta.url))
 const recordsKnownMin = 10_000
-const hasAptCache = spawnSync('apt-cache', ['--version']).status === 0
 
 /** Uses a bucket of its own, whose keys it exports. */
 export async function packages(t: Test, cluster: DevCluster): Promise<void> {
   await t.test(
     'package records of this machine are imported → those over the limit are refused by key, the others exported unchanged',
-    { skip: hasAptCache ? false : 'there is no apt-cache' },
+    { skip: unless('apt-cache') },
     async t => {
       const directory = temporaryDirectory(t)
       const file = join(directory, 'packages.ndjson')

@@ -1,9 +1,9 @@
-import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { unless } from '../abilities.ts'
 import { jobReceiver } from '../cli/job-receiver.ts'
 import { started } from './started-program.ts'
 
@@ -12,7 +12,7 @@ const carillon = fileURLToPath(new URL('../../../build/deploy/carillon.js', impo
 const waitMs = 90_000
 
 export async function pythonShopWithKills(t: Test, cluster: DevCluster): Promise<void> {
-  const skip = spawnSync('python3', ['--version']).status === 0 ? false : 'python3 is not installed'
+  const skip = unless('python3')
   await t.test('examples/python: 600 orders, the forwarder and a host are killed → 600 mails', { skip }, async t => {
     const store = await connect({ servers: cluster.servers, timeoutMs: 30_000 })
     t.teardown(() => store.close())

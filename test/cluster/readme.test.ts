@@ -9,7 +9,7 @@ import { carillonPath } from '../../deploy/host-process.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
 import { startPatientCluster } from './cluster-rig.ts'
-import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
+import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run, runInShell } from './document-examples.ts'
 
 /** HTTP port of the first host in the README. */
 const httpPortPrinted = 7071
@@ -44,7 +44,7 @@ t.test('README.md, nats.md, http.md: their examples run in order on three hosts 
     } else if (language === 'sh') {
       // Replies do not end with a newline, but the README shows each on a line of its own.
       const script = runnable.replaceAll('curl ', "curl -sS -w '\\n' ").replaceAll('npx carillon', carillon)
-      const output = (await run('sh', ['-c', script])).trim()
+      const output = (await runInShell(script)).trim()
       fits(t, printed.startsWith('└─') ? excerptOf(output, printed) : output, patternOf(printed), name)
     } else {
       const file = join(directory, `example-${index}.mjs`)

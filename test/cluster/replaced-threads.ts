@@ -1,7 +1,8 @@
 import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { tool, unless } from '../deploy/tool.ts'
+import { unless } from '../abilities.ts'
+import { tool } from '../deploy/tool.ts'
 import { inject } from './cluster-rig.ts'
 
 /** Values of all series that must never fall. */

@@ -7,9 +7,10 @@ import t, { type Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
+import { unlessMounting } from '../abilities.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, freeBasePort, hastenHosts, startCluster, temporaryDirectory } from './cluster-rig.ts'
-import { mounted, needsRoot } from './full-disk.ts'
+import { mounted } from './full-disk.ts'
 
 const valueBytes = 100_000
 const files = Array.from({ length: 800 }, (_, at) => `file-${at}`)
@@ -76,7 +77,7 @@ function usedBytesOf(disk: string): number {
 
 t.test(
   'room: 4 disks at 90 % → a leave and a higher n are refused; forced, the leave waits, and deletes work throughout',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const { run, plan, failedSets, failedDeletes, missing } = await fullCluster(t, 4, 0.9)
     await run('leave', 'host-4')
@@ -103,7 +104,7 @@ t.test(
 
 t.test(
   'room: 3 disks are above their mark → a small newcomer waits, and one of their size relieves them',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const { basePort, bytes, run, failedSets, failedDeletes, missing } = await fullCluster(t, 3, 0.88, {
       'storage-high-water': 0.8

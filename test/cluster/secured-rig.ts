@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
+import { issueAll } from '../deploy/certificate-files.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 
 /** Files and secrets of a cluster with TLS and credentials. */
@@ -20,7 +20,7 @@ export interface Secured {
 
 export async function securedFiles(t: Test, addresses: readonly string[], names: readonly string[] = []): Promise<Secured> {
   const directory = temporaryDirectory(t)
-  await makeCertificates({ directory, hosts: addresses, names, days: 2 })
+  await issueAll({ directory, hosts: addresses, names, days: 2 })
   const [token, clusterSecret] = [randomBytes(24).toString('base64url'), randomBytes(24).toString('base64url')]
   writeFileSync(join(directory, 'token'), `${token}\n`, { mode: 0o600 })
   writeFileSync(join(directory, 'secret'), `${clusterSecret}\n`, { mode: 0o600 })

@@ -10,77 +10,90 @@ import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { openIdentity } from '../../storage/directory/host-identity.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
+import { unlessMounting, boundByPermissions, unlessBoundByPermissions } from '../abilities.ts'
 import { tool } from '../deploy/tool.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess, hostWords } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
-import { fillDisk, mounted, needsRoot } from './full-disk.ts'
+import { fillDisk, mounted } from './full-disk.ts'
 import { ask } from './door-rig.ts'
 
 async function isReady(port: number): Promise<boolean> {
   return (await ask(port, 'GET', '/readyz').catch(() => undefined))?.status === 200
 }
 
-t.test('a host whose disk is full learns of a change → it saves it, and goes on gossiping', needsRoot(), async t => {
-  const disk = mounted(t, 'size=64m')
-  const { port, words } = await hostWords(join(disk, 'data'))
-  const host = new CarillonProcess(t, words)
-  await until('the host is ready', () => isReady(port), 30_000)
-  await until('it has its reserve', () => statSync(`${disk}/data/reserve`, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
-  fillDisk(join(disk, 'others'))
-  t.equal((await ask(port, 'PUT', '/api/v1/buckets/carts', { resolver: 'last-write-wins' })).status, 200)
-  await until('the change is saved', () => readFileSync(`${disk}/data/cluster.json`, 'utf8').includes('carts'))
-  t.notMatch(host.err, /crashed/)
-})
+t.test(
+  'a host whose disk is full learns of a change → it saves it, and goes on gossiping',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=64m')
+    const { port, words } = await hostWords(join(disk, 'data'))
+    const host = new CarillonProcess(t, words)
+    await until('the host is ready', () => isReady(port), 30_000)
+    await until('it has its reserve', () => statSync(`${disk}/data/reserve`, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
+    fillDisk(join(disk, 'others'))
+    t.equal((await ask(port, 'PUT', '/api/v1/buckets/carts', { resolver: 'last-write-wins' })).status, 200)
+    await until('the change is saved', () => readFileSync(`${disk}/data/cluster.json`, 'utf8').includes('carts'))
+    t.notMatch(host.err, /crashed/)
+  }
+)
 
-t.test('a host whose disk is full restarts → it serves its data; without its reserve → one sentence', needsRoot(), async t => {
-  const disk = mounted(t, 'size=64m')
-  const { port, words } = await hostWords(join(disk, 'data'))
-  const first = new CarillonProcess(t, words)
-  await until('the host is ready', () => isReady(port), 30_000)
-  t.equal((await ask(port, 'PUT', '/api/v1/store/kept', { value: 'before' })).status, 201)
-  fillDisk(join(disk, 'others'))
-  await first.signal('SIGTERM')
-  fillDisk(join(disk, 'more'))
+t.test(
+  'a host whose disk is full restarts → it serves its data; without its reserve → one sentence',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=64m')
+    const { port, words } = await hostWords(join(disk, 'data'))
+    const first = new CarillonProcess(t, words)
+    await until('the host is ready', () => isReady(port), 30_000)
+    t.equal((await ask(port, 'PUT', '/api/v1/store/kept', { value: 'before' })).status, 201)
+    fillDisk(join(disk, 'others'))
+    await first.signal('SIGTERM')
+    fillDisk(join(disk, 'more'))
 
-  const second = new CarillonProcess(t, words)
-  await until('it is ready again', () => isReady(port), 30_000)
-  t.equal((await ask(port, 'GET', '/api/v1/store/kept')).json.value, 'before')
-  t.match(second.err, /the disk is full/)
-  await second.signal('SIGTERM')
+    const second = new CarillonProcess(t, words)
+    await until('it is ready again', () => isReady(port), 30_000)
+    t.equal((await ask(port, 'GET', '/api/v1/store/kept')).json.value, 'before')
+    t.match(second.err, /the disk is full/)
+    await second.signal('SIGTERM')
 
-  const reserve = join(disk, 'data', 'reserve')
-  t.ok(statSync(reserve).size > 2 ** 20, 'it has kept enough for another start')
-  rmSync(reserve)
-  fillDisk(join(disk, 'rest'))
-  const third = new CarillonProcess(t, words)
-  t.same(await third.ended, { status: 1, signal: null })
-  t.match(third.err, new RegExp(`^carillon: host a cannot start: the disk of ${disk}/data is full: [^\\n]*free some space\\n$`))
-  rmSync(join(disk, 'others'))
-  new CarillonProcess(t, words)
-  await until('the host is ready once there is space', () => isReady(port), 30_000)
-})
+    const reserve = join(disk, 'data', 'reserve')
+    t.ok(statSync(reserve).size > 2 ** 20, 'it has kept enough for another start')
+    rmSync(reserve)
+    fillDisk(join(disk, 'rest'))
+    const third = new CarillonProcess(t, words)
+    t.same(await third.ended, { status: 1, signal: null })
+    t.match(third.err, new RegExp(`^carillon: host a cannot start: the disk of ${disk}/data is full: [^\\n]*free some space\\n$`))
+    rmSync(join(disk, 'others'))
+    new CarillonProcess(t, words)
+    await until('the host is ready once there is space', () => isReady(port), 30_000)
+  }
+)
 
-t.test('carillon host and dev: data on a read-only disk, or below a file → one sentence with the path', needsRoot(), async t => {
-  const disk = mounted(t, 'size=4m,ro')
-  const folder = temporaryDirectory(t)
-  writeFileSync(join(folder, 'file'), '')
-  const cases: readonly (readonly [data: string, cause: RegExp])[] = [
-    [join(disk, 'data'), /is on a read-only file system: mount it for writing/],
-    [disk, /is on a read-only file system: mount it for writing/],
-    [join(folder, 'file', 'data'), /is not a directory: choose another one/],
-    [join(folder, 'file'), /is not a directory: choose another one/]
-  ]
-  for (const [data, cause] of cases) {
-    const { words } = await hostWords(data)
-    for (const each of [words, ['dev', '--hosts', '1', '--data', data, '--base-port', `${await freeBasePort()}`]]) {
-      const started = new CarillonProcess(t, each)
-      t.same(await started.ended, { status: 1, signal: null })
-      fits(t, started.err, cause)
-      t.match(started.err, new RegExp(`^carillon: [^\\n]*${data}[^\\n]*\\n$`))
+t.test(
+  'carillon host and dev: data on a read-only disk, or below a file → one sentence with the path',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=4m,ro')
+    const folder = temporaryDirectory(t)
+    writeFileSync(join(folder, 'file'), '')
+    const cases: readonly (readonly [data: string, cause: RegExp])[] = [
+      [join(disk, 'data'), /is on a read-only file system: mount it for writing/],
+      [disk, /is on a read-only file system: mount it for writing/],
+      [join(folder, 'file', 'data'), /is not a directory: choose another one/],
+      [join(folder, 'file'), /is not a directory: choose another one/]
+    ]
+    for (const [data, cause] of cases) {
+      const { words } = await hostWords(data)
+      for (const each of [words, ['dev', '--hosts', '1', '--data', data, '--base-port', `${await freeBasePort()}`]]) {
+        const started = new CarillonProcess(t, each)
+        t.same(await started.ended, { status: 1, signal: null })
+        fits(t, started.err, cause)
+        t.match(started.err, new RegExp(`^carillon: [^\\n]*${data}[^\\n]*\\n$`))
+      }
     }
   }
-})
+)
 
 t.test("carillon dev: its configuration names a nats-server → its hosts use that one, not this machine's", async t => {
   const folder = temporaryDirectory(t)
@@ -96,17 +109,19 @@ t.test("carillon dev: its configuration names a nats-server → its hosts use th
   t.match(started.err, /\/nowhere\/nats-server does not run as nats-server/)
 })
 
-t.test('a data directory that this user may not write to → one sentence that names it', async t => {
-  const data = join(temporaryDirectory(t), 'data')
-  mkdirSync(data)
-  chmodSync(data, 0o500)
-  const { words } = await hostWords(data)
-  // Without this capability, root is bound by permissions too.
-  const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override', '--inh-caps=-all'] : []
-  const started = await tool('env', [...asUser, process.execPath, carillonPath, ...words])
-  t.equal(started?.status, 1)
-  t.match(started?.err, new RegExp(`^carillon: host a cannot start: this user may not write to ${data}: [^\\n]*\\n$`))
-})
+t.test(
+  'a data directory that this user may not write to → one sentence that names it',
+  { skip: unlessBoundByPermissions() },
+  async t => {
+    const data = join(temporaryDirectory(t), 'data')
+    mkdirSync(data)
+    chmodSync(data, 0o500)
+    const { words } = await hostWords(data)
+    const started = await tool('env', [...boundByPermissions, process.execPath, carillonPath, ...words])
+    t.equal(started?.status, 1)
+    t.match(started?.err, new RegExp(`^carillon: host a cannot start: this user may not write to ${data}: [^\\n]*\\n$`))
+  }
+)
 
 t.test(
   'a host under `ulimit -v`: 8 GB → it serves; 3 GB → one sentence with what it needs',

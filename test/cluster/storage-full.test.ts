@@ -4,8 +4,9 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
+import { unlessMounting } from '../abilities.ts'
 import { fits } from '../patterns.ts'
-import { fillDisk, needsRoot } from './full-disk.ts'
+import { fillDisk } from './full-disk.ts'
 import { startCluster, temporaryDirectory } from './cluster-rig.ts'
 
 const diskBytes = 48 * 1024 * 1024
@@ -40,7 +41,7 @@ async function request(port: number, method: string, key: string, value?: string
 
 t.test(
   'I3: the disks of all 3 hosts fill up under load → 507 storage_full with advice, reads continue, writes resume, no process ends',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const data = smallDisks(t, [1, 2, 3])
     const cluster = await startCluster(t, { data, logLevel: 'silent' })

@@ -1,9 +1,10 @@
-import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { makeCertificates } from '../../deploy/security/certificates.ts'
+import { type CertificateOrder, makeCertificates } from '../../deploy/security/certificates.ts'
+import { folderOf } from '../abilities.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { authorityOf, writeCertificates } from './node-certificates.ts'
 
 /** A certificate for one address, as PEM texts. */
 export interface Issued {
@@ -14,20 +15,25 @@ export interface Issued {
   readonly authority: string
 }
 
+/** Creates certificates as `carillon certificates` does, or with Node alone if openssl is missing. */
+export async function issueAll(order: CertificateOrder): Promise<void> {
+  if (folderOf('openssl') === undefined) writeCertificates(order)
+  else await makeCertificates(order)
+}
+
 /** @param from a certificate whose CA also signs this one; default: a new CA */
 export async function issue(t: Test, address: string, days = 60, from?: Issued): Promise<Issued> {
   const directory = temporaryDirectory(t)
   if (from !== undefined)
     for (const name of ['ca.pem', 'ca-key.pem']) copyFileSync(join(from.authority, name), join(directory, name))
-  await makeCertificates({ directory, hosts: [address], names: [], days })
+  await issueAll({ directory, hosts: [address], names: [], days })
   const file = (name: string): string => readFileSync(join(directory, name), 'utf8')
   return { ca: file('ca.pem'), cert: file(`${address}.pem`), key: file(`${address}-key.pem`), authority: directory }
 }
 
 /** Signs the authority in `directory` again, so that it expires in `days`. @returns its new text */
 export function shortenAuthority(directory: string, days: number): string {
-  const words = ['x509', '-in', 'ca.pem', '-signkey', 'ca-key.pem', '-days', `${days}`]
-  const text = execFileSync('openssl', words, { cwd: directory, encoding: 'utf8', stdio: 'pipe' })
+  const text = authorityOf(readFileSync(join(directory, 'ca-key.pem'), 'utf8'), days)
   writeFileSync(join(directory, 'ca.pem'), text)
   return text
 }

@@ -6,13 +6,12 @@ import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath, endProcess, isRunning } from '../../deploy/host-process.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
+import { folderOf, unless } from '../abilities.ts'
 import { freeBasePort, temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { writeTree } from '../project/checkout.ts'
 import { folder } from './deployment-files.ts'
-import { folderOf, unless } from './tool.ts'
 
-export const unlessKubernetes =
-  ['kube-apiserver', 'kube-controller-manager', 'kubectl', 'etcd', 'openssl'].map(unless).find(Boolean) ?? false
+export const unlessKubernetes = unless('kube-apiserver', 'kube-controller-manager', 'kubectl', 'etcd', 'openssl')
 
 /**
  * A real API server with its controllers, on loopback. It has no nodes, so the test sets the status of pods. `kubectl exec` only

@@ -5,13 +5,14 @@ import { parse } from 'yaml'
 import { isStoppable } from '../../bus/server/nats-binary.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { releaseFor } from '../../deploy/nats/nats-release.ts'
+import { unless } from '../abilities.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { composeSchema } from './schemas/compose-schema.ts'
 import { unitOf } from './systemd-unit.ts'
-import { tool, unless } from './tool.ts'
+import { tool } from './tool.ts'
 
 t.test('Compose files → valid, and their settings, secrets, volumes and ports fit together', async t => {
   const compose = parse(read('compose/compose.yaml'), { merge: true }) as Tree

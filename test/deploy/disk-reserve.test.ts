@@ -3,32 +3,37 @@ import { join } from 'node:path'
 import t from 'tap'
 import { replaceWithReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
 import { Reserve } from '../../storage/directory/reserve.ts'
-import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { unlessMounting } from '../abilities.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { throwsWith } from '../patterns.ts'
 
 const mebibyte = 1024 * 1024
 
-t.test('reserve: a file is replaced again and again on a disk that stays full → each time it succeeds', needsRoot(), async t => {
-  const disk = mounted(t, 'size=48m')
-  const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
-  const keepReserve = watchReserve(disk)
-  keepReserve()
-  fillDisk(others)
-  // Together, these are more than the reserve.
-  for (let turn = 0; turn < 10; turn++) {
-    replaceWithReserve(file, String(turn).repeat(mebibyte))
+t.test(
+  'reserve: a file is replaced again and again on a disk that stays full → each time it succeeds',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=48m')
+    const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
+    const keepReserve = watchReserve(disk)
+    keepReserve()
     fillDisk(others)
+    // Together, these are more than the reserve.
+    for (let turn = 0; turn < 10; turn++) {
+      replaceWithReserve(file, String(turn).repeat(mebibyte))
+      fillDisk(others)
+    }
+    t.ok(readFileSync(file, 'utf8') === '9'.repeat(mebibyte))
+    t.equal(statSync(reserve).size, 7 * mebibyte, 'it has lent only the space of the file itself')
+
+    throwsWith(t, () => replaceWithReserve(file, 'x'.repeat(6 * mebibyte)), { code: 'ENOSPC' }, 'some of it is kept for a start')
+    t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
+
+    for (const path of [others, file]) rmSync(path)
+    keepReserve()
+    t.equal(statSync(reserve).size, 8 * mebibyte, 'it is refilled once there is room')
   }
-  t.ok(readFileSync(file, 'utf8') === '9'.repeat(mebibyte))
-  t.equal(statSync(reserve).size, 7 * mebibyte, 'it has lent only the space of the file itself')
-
-  throwsWith(t, () => replaceWithReserve(file, 'x'.repeat(6 * mebibyte)), { code: 'ENOSPC' }, 'some of it is kept for a start')
-  t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
-
-  for (const path of [others, file]) rmSync(path)
-  keepReserve()
-  t.equal(statSync(reserve).size, 8 * mebibyte, 'it is refilled once there is room')
-})
+)
 
 for (const [cause, refilledBytes] of [
   ['another program’s files', 8 * mebibyte],
@@ -36,7 +41,7 @@ for (const [cause, refilledBytes] of [
 ] as const)
   t.test(
     `reserve: its filling fails because of ${cause} → the next check gives it ${refilledBytes} bytes`,
-    needsRoot(),
+    { skip: unlessMounting() },
     async t => {
       const disk = mounted(t, 'size=48m')
       const [reserve, others] = [new Reserve(disk), join(disk, 'others')]

@@ -6,6 +6,7 @@ import { makeCertificates } from '../../deploy/security/certificates.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { certificateSecretOf, routeSecretsOf, secretsOf, withSecrets } from '../../deploy/security/host-secrets.ts'
 import { daysLeft, hostTlsOf } from '../../deploy/security/host-tls.ts'
+import { unless } from '../abilities.ts'
 import { hostOf } from './host-settings.ts'
 
 const dayMs = 86_400_000
@@ -18,6 +19,7 @@ function folderOf(t: Test): string {
 
 t.test(
   'certificates of `makeCertificates` → valid for the requested names and loopback, and refused for anything else',
+  { skip: unless('openssl') },
   async t => {
     const folder = folderOf(t)
     const order = { directory: folder, hosts: ['a.example', '10.0.0.1'], names: ['*.cluster.local'], days: 30 }

@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -10,6 +9,7 @@ import { scaled } from '../../deploy/scale/actuator.ts'
 import { kubernetesActuator, kubernetesOptions } from '../../deploy/scale/kubernetes-actuator.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { fits } from '../patterns.ts'
+import { issue } from './certificate-files.ts'
 
 const token = 'eyJhbGciOiJSUzI1NiJ9.pod'
 const path = '/apis/apps/v1/namespaces/shop/statefulsets/carillon/scale'
@@ -181,46 +181,17 @@ t.test('kubernetes: in a pod → the address from its environment; elsewhere →
   t.match(await scaled(outside, order(4)), /run this host in a Kubernetes pod/)
 })
 
-t.test(
-  'kubernetes: TLS → only a server with a certificate of the account’s CA is trusted',
-  { skip: hasOpenssl() ? false : 'NOT TESTED: openssl is not installed' },
-  async t => {
-    const folder = temporaryDirectory(t)
-    const file = (name: string): string => join(folder, name)
-    const words = [
-      'req',
-      '-x509',
-      '-newkey',
-      'ec',
-      '-pkeyopt',
-      'ec_paramgen_curve:prime256v1',
-      '-nodes',
-      '-days',
-      '2',
-      '-subj',
-      '/CN=kubernetes'
-    ]
-    execFileSync('openssl', [...words, '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', file('key'), '-out', file('crt')], {
-      stdio: 'ignore'
-    })
-    const api = new ApiServer()
-    const server = createTlsServer({ key: readFileSync(file('key')), cert: readFileSync(file('crt')) }, api.handle)
-    await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-    t.teardown(() => server.close())
-    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const of = (account: string) => kubernetesActuator(() => ({ statefulSet: 'carillon', server: url, account }))
-    t.equal(await scaled(of(accountIn(folder, readFileSync(file('crt'), 'utf8'))), order(5)), undefined)
-    t.equal(api.scale.spec.replicas, 5)
-    t.match(await scaled(of(accountIn(temporaryDirectory(t))), order(6)), /cannot be reached/)
-    t.equal(api.scale.spec.replicas, 5)
-  }
-)
-
-function hasOpenssl(): boolean {
-  try {
-    execFileSync('openssl', ['version'], { stdio: 'ignore' })
-    return true
-  } catch {
-    return false
-  }
-}
+t.test('kubernetes: TLS → only a server with a certificate of the account’s CA is trusted', async t => {
+  const folder = temporaryDirectory(t)
+  const { ca, cert, key } = await issue(t, '127.0.0.1')
+  const api = new ApiServer()
+  const server = createTlsServer({ key, cert }, api.handle)
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  t.teardown(() => server.close())
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const of = (account: string) => kubernetesActuator(() => ({ statefulSet: 'carillon', server: url, account }))
+  t.equal(await scaled(of(accountIn(folder, ca)), order(5)), undefined)
+  t.equal(api.scale.spec.replicas, 5)
+  t.match(await scaled(of(accountIn(temporaryDirectory(t))), order(6)), /cannot be reached/)
+  t.equal(api.scale.spec.replicas, 5)
+})

@@ -8,11 +8,12 @@ import t, { type Test } from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
 import { readConfigurationFile } from '../../deploy/configuration/configuration-file.ts'
 import { kubernetesOptions } from '../../deploy/scale/kubernetes-actuator.ts'
+import { unless } from '../abilities.ts'
 import { httpRig } from '../api/http-rig.ts'
 import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { kubernetesSchemas, kustomizationSchema } from './schemas/kubernetes-schema.ts'
-import { tool, unless } from './tool.ts'
+import { tool } from './tool.ts'
 import { patience } from '../../model/patience.ts'
 
 const manifests: Tree[] = ['namespace', 'access', 'services', 'host', 'disruption', 'network'].flatMap(name =>

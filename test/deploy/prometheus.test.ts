@@ -4,11 +4,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { prometheusText } from '../../runtime/metrics/prometheus.ts'
+import { unless } from '../abilities.ts'
 import { root } from '../project/checkout.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { checked, folder } from './deployment-files.ts'
 import { exactly, listOf, object, oneOf, someText, text, whole } from './schemas/schema-parts.ts'
-import { tool, unless } from './tool.ts'
+import { tool } from './tool.ts'
 
 const rules = join(folder, 'prometheus')
 const sources = ['actors', 'api', 'ops', 'deploy', 'runtime']

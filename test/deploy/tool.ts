@@ -1,6 +1,4 @@
 import { execFile } from 'node:child_process'
-import { accessSync, constants } from 'node:fs'
-import { delimiter, join } from 'node:path'
 
 export interface ToolOutcome {
   readonly status: number
@@ -20,21 +18,4 @@ export function tool(program: string, words: readonly string[], input = ''): Pro
     child.stdin?.on('error', () => {})
     child.stdin?.end(input)
   })
-}
-
-/** The first folder on PATH that has the program. */
-export function folderOf(program: string): string | undefined {
-  return (process.env['PATH'] ?? '').split(delimiter).find(folder => {
-    try {
-      accessSync(join(folder, program), constants.X_OK)
-      return true
-    } catch {
-      return false
-    }
-  })
-}
-
-/** For a test's `skip`: the reason if the program is not on PATH, else false. */
-export function unless(program: string): string | false {
-  return folderOf(program) === undefined && `${program} is not on PATH`
 }

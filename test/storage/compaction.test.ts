@@ -8,7 +8,8 @@ import { segmentFile } from '../../storage/log/log-segment.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForReading, tableDirectory, rootFile } from '../../storage/table/table.ts'
-import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { unlessMounting } from '../abilities.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 
@@ -153,16 +154,20 @@ t.test('compaction: the writer is closed meanwhile → the copy is deleted', asy
   t.same(storage.files(), ['data.mdb', 'lock.mdb'])
 })
 
-t.test('compaction: the disk fills before or during the copy → it gives up, and a later one succeeds', needsRoot(), async t => {
-  const storage = await openStorage(t, 2, mounted(t, 'size=16m'))
-  await storage.change(numbers(1_000), Buffer.alloc(300, 1))
-  const others = `${storage.directory}/others`
-  const fill = async (): Promise<void> => fillDisk(others)
-  for (const options of [{ tellStores: fill }, { roundBytes: 10_000, reached: fill }]) {
-    await t.rejects(storage.compact(options).done, /free some space/)
-    t.same(storage.files(), ['data.mdb', 'lock.mdb'])
-    rmSync(others)
+t.test(
+  'compaction: the disk fills before or during the copy → it gives up, and a later one succeeds',
+  { skip: unlessMounting() },
+  async t => {
+    const storage = await openStorage(t, 2, mounted(t, 'size=16m'))
+    await storage.change(numbers(1_000), Buffer.alloc(300, 1))
+    const others = `${storage.directory}/others`
+    const fill = async (): Promise<void> => fillDisk(others)
+    for (const options of [{ tellStores: fill }, { roundBytes: 10_000, reached: fill }]) {
+      await t.rejects(storage.compact(options).done, /free some space/)
+      t.same(storage.files(), ['data.mdb', 'lock.mdb'])
+      rmSync(others)
+    }
+    await storage.compact().done
+    t.same(storage.wrong(), [])
   }
-  await storage.compact().done
-  t.same(storage.wrong(), [])
-})
+)

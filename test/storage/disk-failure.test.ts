@@ -10,6 +10,7 @@ import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { isMark } from '../../storage/log/log-position.ts'
 import { isStamp } from '../../storage/table/table-summaries.ts'
+import { unlessMounting } from '../abilities.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -144,10 +145,9 @@ void t.test(
 )
 
 const smallDiskBytes = 32 * 1024 * 1024
-const isRoot = process.getuid?.() === 0
 void t.test(
   'I3: the disk is full → log and table refuse writes, reads continue, and writes resume once there is space',
-  isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root' },
+  { skip: unlessMounting() },
   async t => {
     const mount = mkdtempSync(join(tmpdir(), 'carillon-full-'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${smallDiskBytes}`, 'tmpfs', mount])
@@ -222,7 +222,7 @@ void t.test('bulk writes: a large record is erased → no room until the table h
 
 void t.test(
   'store: a disk of 8 MiB → segments are sealed early and not kept, so the log leaves the room to the table',
-  isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root' },
+  { skip: unlessMounting() },
   async t => {
     const mount = mkdtempSync(join(tmpdir(), 'carillon-small-'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'tmpfs', mount])

@@ -7,11 +7,12 @@ import { endProcess } from '../../deploy/host-process.ts'
 import type { Key } from '../../model/key.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
+import { unlessPowerCuts } from '../abilities.ts'
 import { isSummaryRight, scanAll } from '../contract/store-harness.ts'
 import { numberOf } from './continuous-writer.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 import type { Life, Step, Write } from './stepped-process.ts'
-import { temporaryDisk, unlessPowerCuts } from './temporary-disk.ts'
+import { temporaryDisk } from './temporary-disk.ts'
 
 const partitions = 8
 const steps: readonly Step[] = ['begun', 'round', 'copied', 'renamed', 'replaced', 'written']

@@ -15,7 +15,8 @@ import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { secureRoom } from '../../storage/table/table-room.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { entriesOf, partFile } from '../../storage/table/table.ts'
-import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { unlessMounting } from '../abilities.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
 
@@ -83,7 +84,7 @@ for (const [parts, sealed] of [
 
 t.test(
   'full disk: the log has writes for 64 parts → they borrow from the reserve, and a start works twice',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const disk = mounted(t, 'size=64m')
     const { harness, store, moved } = await divided(t, partitions, join(disk, 'data'))
@@ -104,38 +105,42 @@ t.test(
   }
 )
 
-t.test('full disk: eight parts need room at once → none takes what the reserve has lent to another', needsRoot(), async t => {
-  const disk = mounted(t, 'size=16m')
-  const reserve = new Reserve(disk)
-  reserve.grow(8 * mebibyte)
-  const paths = Array.from({ length: 8 }, (_, part) => join(disk, `part-${part}`))
-  for (const path of paths) fs.writeFileSync(path, '')
-  fillDisk(join(disk, 'others'))
-  // An append in Node's pool may run at any moment. Here those that overlap the first run in the worst: just after its loan.
-  const appends: (() => void)[] = []
-  const { appendFile } = fs.promises
-  const { truncateSync } = fs
-  const pool = t.capture(fs.promises, 'appendFile', (...call: Parameters<typeof fs.appendFileSync>) => {
-    const hasLent = reserve.bytes < 8 * mebibyte
-    if (call[0] === paths[0] || hasLent) return appendFile(...(call as Parameters<typeof appendFile>))
-    return new Promise<void>(done => appends.push(() => done(void failureOf(() => fs.appendFileSync(...call)))))
-  })
-  const lending = t.capture(fs, 'truncateSync', (path: string, bytes: number) => {
-    truncateSync(path, bytes)
-    for (const append of appends.splice(0)) append()
-  })
-  syncBuiltinESMExports()
-  t.teardown(() => {
-    for (const { restore } of [pool, lending]) restore()
+t.test(
+  'full disk: eight parts need room at once → none takes what the reserve has lent to another',
+  { skip: unlessMounting() },
+  async t => {
+    const disk = mounted(t, 'size=16m')
+    const reserve = new Reserve(disk)
+    reserve.grow(8 * mebibyte)
+    const paths = Array.from({ length: 8 }, (_, part) => join(disk, `part-${part}`))
+    for (const path of paths) fs.writeFileSync(path, '')
+    fillDisk(join(disk, 'others'))
+    // An append in Node's pool may run at any moment. Here those that overlap the first run in the worst: just after its loan.
+    const appends: (() => void)[] = []
+    const { appendFile } = fs.promises
+    const { truncateSync } = fs
+    const pool = t.capture(fs.promises, 'appendFile', (...call: Parameters<typeof fs.appendFileSync>) => {
+      const hasLent = reserve.bytes < 8 * mebibyte
+      if (call[0] === paths[0] || hasLent) return appendFile(...(call as Parameters<typeof appendFile>))
+      return new Promise<void>(done => appends.push(() => done(void failureOf(() => fs.appendFileSync(...call)))))
+    })
+    const lending = t.capture(fs, 'truncateSync', (path: string, bytes: number) => {
+      truncateSync(path, bytes)
+      for (const append of appends.splice(0)) append()
+    })
     syncBuiltinESMExports()
-  })
-  const wanted = { usedBytes: 0, neededBytes: mebibyte / 4, isPart: true, reserve }
-  t.same(await Promise.all(paths.map(path => secureRoom(path, wanted))), Array(8).fill(mebibyte / 4))
-})
+    t.teardown(() => {
+      for (const { restore } of [pool, lending]) restore()
+      syncBuiltinESMExports()
+    })
+    const wanted = { usedBytes: 0, neededBytes: mebibyte / 4, isPart: true, reserve }
+    t.same(await Promise.all(paths.map(path => secureRoom(path, wanted))), Array(8).fill(mebibyte / 4))
+  }
+)
 
 t.test(
   'nearly full disk: a part has shrunk to little → it is compacted with a twentieth of the disk free',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const disk = mounted(t, 'size=64m')
     const { harness, store, moved } = await divided(t, 4, join(disk, 'data'))

@@ -24,8 +24,9 @@ import { partitionOfEntry } from '../../storage/table/table-layout.ts'
 import { savingsEntry } from '../../storage/table/table-savings.ts'
 import { summariesStart } from '../../storage/table/table-summaries.ts'
 import { partFile, partsDirectory, rootFile, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
+import { unlessMounting } from '../abilities.ts'
 import { recordOf } from '../actors/records.ts'
-import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { isSummaryRight, Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -404,7 +405,7 @@ t.test('repacking: a part from before it is put back → refused, since its dict
 
 t.test(
   'full disk: at each point of a division and of a part’s compaction, and amid segments → no write is lost',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const disk = mounted(t, 'size=32m')
     const rig = await new PartsRig(t, join(disk, 'data')).open()

@@ -4,10 +4,11 @@ import t from 'tap'
 import { cutPower } from '../../chaos/disk.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
+import { unlessPowerCuts } from '../abilities.ts'
 import { verifyWrites } from './continuous-writer.ts'
 import { Acknowledged, dividedCourses, filesAfter, singleCourses, tableFilesIn, writeUntilKilled } from './killed-writer.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
-import { temporaryDisk, unlessPowerCuts } from './temporary-disk.ts'
+import { temporaryDisk } from './temporary-disk.ts'
 
 /** Set CARILLON_POWER_LOSS_ROUNDS=50 for a long run. */
 const rounds = Number(process.env.CARILLON_POWER_LOSS_ROUNDS ?? 5)

@@ -14,8 +14,10 @@ import {
   writeFileSync,
   writeSync
 } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
@@ -32,7 +34,7 @@ import {
   writeEntry,
   type SegmentName
 } from '../../storage/log/log-segment.ts'
-import { tableDamage, walkTable } from '../../storage/table/table-check.ts'
+import { tableDamage, walkTable, newestMeta } from '../../storage/table/table-check.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { isMark } from '../../storage/log/log-position.ts'
 import { isStamp } from '../../storage/table/table-summaries.ts'
@@ -280,6 +282,14 @@ void t.test('store: some segments were not recovered → it does not open', asyn
   t.throws(() => LmdbStore.open({ ...options, directory: join(harness.directory, 'missing') }), /there is no table/)
 })
 
+/** LMDB takes the size of its pages from the system. */
+async function pageBytesOf(path: string): Promise<number> {
+  const file = await open(path)
+  const { pageBytes } = await newestMeta(file)
+  await file.close()
+  return pageBytes
+}
+
 void t.test('table: the file is cut off, or lost a meta page → reported without mapping it', async t => {
   const harness = new LmdbHarness({ sealAfterMs: 10 })
   t.teardown(() => harness.end())
@@ -292,14 +302,15 @@ void t.test('table: the file is cut off, or lost a meta page → reported withou
   t.equal(await walkTable(harness.directory), undefined)
   const path = join(harness.directory, 'table', 'data.mdb')
   const whole = readFileSync(path)
+  const pageBytes = await pageBytesOf(path)
   truncateSync(path, whole.length >> 1)
   t.match(await walkTable(harness.directory), /ended with/)
   await t.rejects(startTableWriter({ directory: harness.directory }), /is truncated/)
   const fd = openSync(path, 'r+')
   writeSync(fd, whole)
-  writeSync(fd, Buffer.alloc(4096), 0, 4096, 0)
+  writeSync(fd, Buffer.alloc(pageBytes), 0, pageBytes, 0)
   t.match(tableDamage(harness.directory), /lost one of its two meta pages/)
-  writeSync(fd, Buffer.alloc(8192), 0, 8192, 0)
+  writeSync(fd, Buffer.alloc(2 * pageBytes), 0, 2 * pageBytes, 0)
   t.match(tableDamage(harness.directory), /no intact meta page/)
   ftruncateSync(fd, 0)
   closeSync(fd)
@@ -317,9 +328,10 @@ void t.test('table: its last pages were never written, since nothing needs them 
   await harness.writer!.close()
   const path = join(harness.directory, 'table', 'data.mdb')
   const { length } = readFileSync(path)
+  const pageBytes = await pageBytesOf(path)
   // LMDB leaves this state if a transaction takes pages at the end of the file and gives them back.
   const fd = openSync(path, 'r+')
-  const metas = [0, 4096].map(at => {
+  const metas = [0, pageBytes].map(at => {
     const meta = Buffer.alloc(16)
     readSync(fd, meta, 0, 16, at + 144)
     return { at, lastPage: meta.readBigUInt64LE(0), transaction: meta.readBigUInt64LE(8) }
@@ -331,7 +343,7 @@ void t.test('table: its last pages were never written, since nothing needs them 
   closeSync(fd)
   const { writer } = await startTableWriter({ directory: harness.directory })
   await writer.close()
-  t.equal(statSync(path).size, length + 15 * 4096, 'the file now includes all pages')
+  t.equal(statSync(path).size, length + 15 * pageBytes, 'the file now includes all pages')
   t.equal(await walkTable(harness.directory), undefined)
   const reopened = await harness.open()
   for (let number = 0; number < 300; number++)
@@ -344,7 +356,7 @@ void t.test('table: its last pages were never written, since nothing needs them 
 void t.test('table check: run as a process on a missing table → it fails and says so', t => {
   t.throws(
     () =>
-      execFileSync(process.execPath, [new URL('../../storage/table/table-walk.js', import.meta.url).pathname, '/nowhere'], {
+      execFileSync(process.execPath, [fileURLToPath(new URL('../../storage/table/table-walk.js', import.meta.url)), '/nowhere'], {
         stdio: 'pipe'
       }),
     /there is no table/

@@ -11,6 +11,8 @@ t.test('table: 3,000 records are removed → their pages count as free, and late
   const table = openTableForWriting(directory)
   t.teardown(() => table.close())
   const free = (): number => reusableBytes(table.getStats() as unknown as Parameters<typeof reusableBytes>[0])
+  // Three records fit into a page, whatever size the system gives it.
+  const recordBytes = (1_000 * (table.getStats() as { pageSize: number }).pageSize) / 4_096
   const fill = async (record: Buffer | undefined): Promise<void> => {
     for (let number = 0; number < 3_000; number++) {
       const key = `${tablePrefix(1)}k${number}`
@@ -20,10 +22,10 @@ t.test('table: 3,000 records are removed → their pages count as free, and late
   }
   const sizes: number[] = []
   for (let round = 0; round < 4; round++) {
-    await fill(Buffer.alloc(1_000, round))
+    await fill(Buffer.alloc(recordBytes, round))
     sizes.push(statSync(join(path, 'data.mdb')).size)
     const used = sizes.at(-1)! - free()
-    t.ok(used > 3_000_000 && used < 5_000_000, `${used} bytes are used`)
+    t.ok(used > 3_000 * recordBytes && used < 5_000 * recordBytes, `${used} bytes are used`)
     await fill(undefined)
     t.ok(free() > 0.95 * sizes.at(-1)!)
   }

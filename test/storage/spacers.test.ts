@@ -6,11 +6,11 @@ import { LmdbHarness } from './lmdb-harness.ts'
 
 const partitions = 8
 const recordBytes = 140
-const pageBytes = 4_096
 const keyAt = (number: number): Key => keyOfText('bench', `key-${String(number).padStart(8, '0')}`)
 
 interface Shape {
   readonly entryCount: number
+  readonly pageSize: number
   readonly treeLeafPageCount: number
 }
 
@@ -45,11 +45,11 @@ void t.test('table: 16,000 pairs in key order over 8 partitions → pages are fu
   const harness = new LmdbHarness({ sealAfterMs: 5 })
   t.teardown(() => harness.end())
   const pairs = 16_000
-  const { entryCount, treeLeafPageCount } = await fill(harness, pairs)
+  const { entryCount, pageSize, treeLeafPageCount } = await fill(harness, pairs)
   t.equal(entryCount, pairs + 2 * partitions + 2)
   // Bytes of a pair: 8 for the node, 2 for its offset, the key with its partition, and the record with its frame.
   const bytesOfPairs = pairs * (10 + 2 + keyAt(0).length + recordBytes + 6)
-  t.ok(treeLeafPageCount * pageBytes < bytesOfPairs * 1.15, `${treeLeafPageCount} leaf pages for ${bytesOfPairs} bytes`)
+  t.ok(treeLeafPageCount * pageSize < bytesOfPairs * 1.15, `${treeLeafPageCount} leaf pages for ${bytesOfPairs} bytes`)
   const store = await harness.open()
   for (let partition = 0; partition < partitions; partition++) {
     const found = scanAll(store, partition, 100)

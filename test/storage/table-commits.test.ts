@@ -5,8 +5,9 @@ import t, { type Test } from 'tap'
 import { changeBytes, inFlightChangesMax, TableCommits } from '../../storage/table/table-commits.ts'
 import type { TableChange } from '../../storage/table/table-summaries.ts'
 import { openTableForWriting, tableDirectory, rootFile } from '../../storage/table/table.ts'
+import { unlessMounting } from '../abilities.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
-import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
 
 /** An error of LMDB itself has a number as its code. */
@@ -51,27 +52,31 @@ t.test('table: writes come faster than commits → they wait, so transactions st
 })
 
 for (const bytes of [200, 1_900, 3_000, 9_000])
-  t.test(`table: values of ${bytes} bytes on a disk that fills twice → refused before LMDB fails`, needsRoot(), async t => {
-    const { table, write, others } = tableOnSmallDisk(t)
-    let written = 0
-    const writeMore = async (): Promise<void> => {
-      await write(changesOf(written, 100, bytes))
-      written += 100
-    }
-    const writeUntilRefused = async (): Promise<never> => {
-      for (;;) await writeMore()
-    }
-    await writeMore()
-    for (const time of ['first', 'second']) {
-      fillDisk(others)
-      await rejectsWith(t, writeUntilRefused(), refused)
-      rmSync(others)
+  t.test(
+    `table: values of ${bytes} bytes on a disk that fills twice → refused before LMDB fails`,
+    { skip: unlessMounting() },
+    async t => {
+      const { table, write, others } = tableOnSmallDisk(t)
+      let written = 0
+      const writeMore = async (): Promise<void> => {
+        await write(changesOf(written, 100, bytes))
+        written += 100
+      }
+      const writeUntilRefused = async (): Promise<never> => {
+        for (;;) await writeMore()
+      }
       await writeMore()
-      t.equal([...table.getKeys({ start: 'a' })].length, written, `the ${time} time`)
+      for (const time of ['first', 'second']) {
+        fillDisk(others)
+        await rejectsWith(t, writeUntilRefused(), refused)
+        rmSync(others)
+        await writeMore()
+        t.equal([...table.getKeys({ start: 'a' })].length, written, `the ${time} time`)
+      }
     }
-  })
+  )
 
-t.test('table: the disk is full, but pages are reusable → erasures and writes continue', needsRoot(), async t => {
+t.test('table: the disk is full, but pages are reusable → erasures and writes continue', { skip: unlessMounting() }, async t => {
   const { table, path, write, others } = tableOnSmallDisk(t)
   await write(changesOf(0, 2_000, 3_000))
   fillDisk(others)
@@ -83,7 +88,7 @@ t.test('table: the disk is full, but pages are reusable → erasures and writes 
 
 t.test(
   'table: a write does not fit → earlier ones are committed, and no later one, though it would fit',
-  needsRoot(),
+  { skip: unlessMounting() },
   async t => {
     const { table, path } = tableOnSmallDisk(t)
     const commits = new TableCommits(table, path)

@@ -27,7 +27,7 @@ t.test('bench --sustained: a temporary cluster → intervals, and the time until
   fits(t, report.rows[0], { door: 'nats', promise: /puts without a context$/ })
   t.same([op, in_flight], ['mixed', 8])
   t.equal(sustained?.intervals.length, 6)
-  t.ok(sustained!.rest!.seconds >= 0)
+  t.equal(sustained!.rest?.is_reached, true, 'the hosts became idle')
   t.ok(sustained!.slowest.throughput <= sustained!.median.throughput)
   t.match(err, 'waiting until it is idle')
 })
