@@ -19,7 +19,8 @@ const fromApt = {
   go: 'golang-go',
   'nats.go': 'golang-github-nats-io-go-nats-dev',
   tc: 'iproute2',
-  'mkfs.ext4': 'e2fsprogs'
+  'mkfs.ext4': 'e2fsprogs',
+  'mkfs.btrfs': 'btrfs-progs'
 }
 
 /** Where apt puts libraries, which are not on PATH. */

@@ -55,11 +55,16 @@ export function lockFile(path: string): number | 'busy' | 'unsupported' {
  * program shares with this process, so it outlasts the program.
  */
 function lockByProgram(fd: number): number | 'busy' | 'unsupported' {
-  const env = { PATH: ['/usr/bin', '/bin', process.env['PATH']].filter(Boolean).join(':') }
+  const env = { PATH: systemPath() }
   const { status, stderr, error } = spawnSync('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', fd], env })
   if (status === 0) return fd
   closeSync(fd)
   if (error !== undefined && isShortage(error)) throw error
   // BusyBox ends with 1 after any error, but is silent only about a conflict.
   return status === 1 && stderr.length === 0 ? 'busy' : 'unsupported'
+}
+
+/** A PATH that finds the system's programs, even if this process has none. */
+export function systemPath(): string {
+  return ['/usr/bin', '/bin', process.env['PATH']].filter(Boolean).join(':')
 }

@@ -4,6 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { ownLaunch } from '../../model/node-launch.ts'
 import { patience } from '../../model/patience.ts'
+import { diskSpace } from '../directory/disk-space.ts'
 import { PageSet, runPagesMax } from './page-set.ts'
 import { bytesIn } from './table-map.ts'
 import { TablePage } from './table-page.ts'
@@ -11,6 +12,8 @@ import { partPathsIn, rootFile } from './table.ts'
 
 export const refillOrRestore = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
 const metaBytes = 4096
+/** LMDB takes the page size of the machine that creates the file. */
+const pageSizes = [4096, 8192, 16_384, 32_768, 65_536]
 const metaMagic = 0xbeefc0de
 const metaVersion = 2
 /** The root of an empty tree. */
@@ -20,6 +23,8 @@ const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = patience.startMs
 const walkBytesPerMs = 1_000
+/** With less space left, a file system may refuse a page. */
+const roomBytesMin = 1024 * 1024
 /** The walk exits with this status if it has found damage. Node itself never does. */
 export const damagedStatus = 65
 
@@ -167,7 +172,7 @@ function tableFile(path: string): TableFile | undefined {
     const { size } = fstatSync(fd)
     if (size === 0) return undefined
     const first = metaAt(fd, 0)
-    return { path, size, first, second: metaAt(fd, first?.pageBytes ?? metaBytes) }
+    return { path, size, first, second: secondOf(secondPositions(first).map(position => metaAt(fd, position))) }
   } finally {
     closeSync(fd)
   }
@@ -177,9 +182,18 @@ function tableFile(path: string): TableFile | undefined {
 export async function newestMeta(file: FileHandle): Promise<Meta> {
   const read = async (position: number) => metaIn((await file.read(Buffer.alloc(metaBytes), 0, metaBytes, position)).buffer)
   const first = await read(0)
-  const newest = newestOf({ first, second: await read(first?.pageBytes ?? metaBytes) })
+  const newest = newestOf({ first, second: secondOf(await Promise.all(secondPositions(first).map(read))) })
   if (newest === undefined) throw new Error('the table has no intact meta page')
   return newest
+}
+
+/** Where the second meta page may begin. Without the first, the page size is unknown. */
+function secondPositions(first: Meta | undefined): readonly number[] {
+  return first === undefined ? pageSizes : [first.pageBytes]
+}
+
+function secondOf(found: readonly (Meta | undefined)[]): Meta | undefined {
+  return found.find(meta => meta !== undefined)
 }
 
 function newestOf({ first, second }: Pick<TableFile, 'first' | 'second'>): Meta | undefined {
@@ -220,6 +234,7 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
     )
     const { execArgv, env } = ownLaunch(process)
+    const wasFull = isDiskFull(paths[0]!)
     const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     const size = bytesIn([], paths)
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
@@ -234,9 +249,22 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
         .filter(Boolean)
         .join(': ')
-      // A full disk or a lack of address space causes the same signals, but while LMDB opens the file.
+      // A read changes the mapped lock file, for which a full disk may have no page.
+      if (signal === 'SIGBUS' && (wasFull || isDiskFull(paths[0]!)))
+        return resolve({ why: `its check ended with ${why}, and needs free space on the disk`, isProof: false })
+      // A lack of address space causes the same signals as damage, but while LMDB opens the file.
       const isProof = code === damagedStatus || (hasOpened && (signal === 'SIGBUS' || signal === 'SIGSEGV'))
       resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof })
     })
   })
+}
+
+/** @returns false if the file system does not tell */
+function isDiskFull(path: string): boolean {
+  try {
+    const { bytes, availableBytes } = diskSpace(path)
+    return bytes > 0 && availableBytes < roomBytesMin
+  } catch {
+    return false
+  }
 }

@@ -6,6 +6,7 @@ import { groupedBy } from '../../model/grouping.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { PinnedFiles } from '../directory/pinned-files.ts'
 import { addressSpaceLeft } from './address-space.ts'
+import { prepareLockFiles } from './lock-files.ts'
 import { commitLanes, inLanes } from './pool-lanes.ts'
 import { freeRemovedFile } from './removed-file.ts'
 import { baseSpacer } from './spacers.ts'
@@ -79,12 +80,15 @@ export class TableCopy {
   async create(mode: number): Promise<void> {
     const { directory, source, parts, layout } = this.#terms
     const isPart = source.part !== undefined
+    await prepareLockFiles([copyFile(directory)])
     const root = this.#add(copyFile(directory), this.#firstMap(), isPart)
     if (layout !== undefined) {
       mkdirSync(newPartsDirectory(directory))
+      const files = layout.steps.map((_, part) => partFile(directory, part, newPartsDirectory))
+      await prepareLockFiles(files)
       const map = partMapOf(directory, parts)
       // LMDB allocates 2 MiB of zeros for each. Opened in one turn, most get fresh memory, which then stays untouched.
-      const targets = layout.steps.map((_, part) => this.#add(partFile(directory, part, newPartsDirectory), map, true))
+      const targets = files.map(file => this.#add(file, map, true))
       await this.#addEntries(root, layoutEntries(root.table, layout))
       for (const [part, target] of targets.entries()) await this.#addEntries(target, [baseSpacer, stampEntry(layout, part, 0)])
     }

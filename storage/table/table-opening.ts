@@ -3,6 +3,7 @@ import { flushFolder } from '../directory/durable-file.ts'
 import { hasMark, markFile, setMark } from '../directory/table-marks.ts'
 import { LogPosition } from '../log/log-position.ts'
 import { damagedExtension } from '../log/log-segment.ts'
+import { prepareLockFiles } from './lock-files.ts'
 import { checkParts, checkTable, refillOrRestore } from './table-check.ts'
 import { TableCommits } from './table-commits.ts'
 import {
@@ -52,6 +53,7 @@ export async function openWrittenTable(directory: string, losses: PartLosses | u
   for (const path of Object.values(copyFile(directory))) rmSync(path, { force: true })
   // A compaction may just have replaced a file.
   for (const folder of [tableDirectory(directory), partsDirectory(directory)]) if (existsSync(folder)) await flushFolder(folder)
+  await prepareLockFiles([paths])
   await checkTable(directory)
   const root = new WrittenFile(openTableForWriting(directory), paths)
   try {
@@ -95,6 +97,7 @@ async function withParts(
   losses: PartLosses | undefined
 ): Promise<WrittenTable> {
   const files = saved.steps.map((_, part) => partFile(directory, part))
+  await prepareLockFiles(files)
   const faults = await checkParts(files.map(({ data }) => data))
   const map = partMapOf(directory, files.length)
   const tables = new Map<number, Table>()
@@ -167,6 +170,7 @@ async function emptyPart(directory: string, layout: Layout, part: number, map: T
   if (existsSync(file.data)) renameSync(file.data, unusedName(file.data))
   else appendFileSync(file.data + damagedExtension, '')
   rmSync(file.lock, { force: true })
+  await prepareLockFiles([file])
   const table = openFile(file, map, 'write')
   await commit(new TableCommits(table, file.data, { parts: layout.steps.length }), [
     stampEntry(layout, part, layout.steps[part]!)

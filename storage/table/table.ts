@@ -80,8 +80,18 @@ export type Table = RootDatabase<Buffer, TableKey>
 
 /** Maximum number of read transactions, including those of external tools. */
 const readersMax = 1024
-/** The same for a part, which few threads read. Each reader takes 64 bytes of the lock file. */
+/** The same for a part, which few threads read. */
 const partReadersMax = 256
+const readerBytes = 64
+
+function readersMaxOf(data: string): number {
+  return /^\d/.test(basename(data)) ? partReadersMax : readersMax
+}
+
+/** The space that all readers take in the lock file. */
+export function lockBytesOf({ data }: TableFile): number {
+  return readersMaxOf(data) * readerBytes
+}
 
 /** Partition of the key being looked up, kept here to avoid concatenating prefix and key. -1: the key includes its prefix. */
 let lookedUp = -1
@@ -171,7 +181,7 @@ export function openFile({ data }: TableFile, map: TableMap, use: 'read' | 'walk
     remapChunks: map.inPieces,
     // The kernel would read up to 512 KB around each missing page. Scans have a prefetch of their own, except in pieces.
     noReadAhead: !map.inPieces && use !== 'walk',
-    maxReaders: /^\d/.test(basename(data)) ? partReadersMax : readersMax
+    maxReaders: readersMaxOf(data)
   }
   return open<Buffer, TableKey>(options)
 }
