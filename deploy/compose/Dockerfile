@@ -12,8 +12,9 @@ FROM nats:2.15.1-alpine AS nats
 
 FROM node:24-trixie-slim
 # tini reaps orphaned processes, which node would not do as the first process.
+# `carillon init` needs openssl, and a volume on Btrfs needs chattr of e2fsprogs.
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends tini \
+    && apt-get install --yes --no-install-recommends e2fsprogs openssl tini \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 carillon \
     && useradd --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin carillon \

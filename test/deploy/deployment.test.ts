@@ -57,6 +57,11 @@ t.test('Compose files → valid, and their settings, secrets, volumes and ports 
     t.strictSame([image, build, pull_policy], [builder['image'], undefined, 'never'], 'it uses the image that the first builds')
 })
 
+t.test('Dockerfile → the image has the programs that the product runs', async t => {
+  const packages = /apt-get install (.*)/.exec(read('compose/Dockerfile'))![1]!.split(' ')
+  for (const name of ['e2fsprogs', 'openssl']) t.ok(packages.includes(name), name)
+})
+
 t.test('Dockerfile → its ports, variables and command are those of the product', async t => {
   const text = read('compose/Dockerfile')
   const host = settingsOf({})
