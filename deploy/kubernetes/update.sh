@@ -77,7 +77,7 @@ allow_for() {
 # scheduler does: only on nodes that the pods select and tolerate. With a node affinity, zones without pods are left out.
 check_zones() {
   [ -n "$skew" ] && [ "${CHECK_ZONES:-on}" != off ] || return 0
-  fields='{.metadata.name},{.metadata.labels.topology\.kubernetes\.io/zone},{.spec.taints[?(@.effect!="PreferNoSchedule")].key}'
+  fields='{.metadata.name},{.metadata.labels.topology\.kubernetes\.io/zone},{.spec.taints}'
   if ! nodes=$(kube get nodes --selector "$(echo "$selector" | tr -d '{}"' | tr : =)" \
     --output "jsonpath={range .items[*]}$fields{\"\\n\"}{end}"); then
     echo 'the nodes cannot be listed, so the zones are not checked' >&2
@@ -85,12 +85,22 @@ check_zones() {
   fi
   used=$(of_pods '' '{.items[*].spec.nodeName}') || return 1
   why=$(echo "$nodes" | awk -F , -v used=" $used " -v tolerated="$tolerated" -v skew="$skew" -v affinity="${affinity:+1}" '
-    # A toleration without a key covers every taint.
-    BEGIN { tolerates_all = tolerated ~ /[{]("effect":"[A-Za-z]*",)?("key":"",)?"operator"/ }
+    function member(json, name) {
+      return match(json, "\"" name "\":\"[^\"]*") ? substr(json, RSTART + length(name) + 4, RLENGTH - length(name) - 4) : ""
+    }
+    # A toleration without a key covers every key, and one without an effect covers every effect.
+    function covers(toleration, taint, name) { return member(toleration, name) == "" || agree(toleration, taint, name) }
+    function agree(toleration, taint, name) { return member(toleration, name) == member(taint, name) }
+    function repels(taint,    all, at) {
+      for (at = split(tolerated, all, "[{]"); at > 1; at--)
+        if (covers(all[at], taint, "key") && covers(all[at], taint, "effect") &&
+          (member(all[at], "operator") == "Exists" || agree(all[at], taint, "value"))) return 0
+      return member(taint, "effect") != "PreferNoSchedule"
+    }
     NF == 0 { next }
     { has_pod = index(used, " " $1 " ") > 0 }
     $2 == "" { if (has_pod) bare = $1; next }
-    !tolerates_all { for (at = split($3, taints, " "); at > 0; at--) if (!index(tolerated, "\"key\":\"" taints[at] "\"")) next }
+    { for (at = split($0, taints, "[{]"); at > 1; at--) if (repels(taints[at])) next }
     has_pod || !affinity { if (!($2 in pods)) zones[++count] = $2; pods[$2] += has_pod }
     END {
       for (at = 1; at <= count; at++) {

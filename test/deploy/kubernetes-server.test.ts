@@ -207,6 +207,13 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       ['other', accepted]
     ] as const)
       await t.rejects(tryUpdate(overlay(`tolerant-${key}`, 'autoscale', { tolerations: [{ key, operator: 'Exists' }] })), outcome)
+    await shell('kubectl taint node c1 --overwrite reserved=batch:NoSchedule slow:PreferNoSchedule')
+    for (const [name, toleration, outcome] of [
+      ['same', { key: 'reserved', value: 'batch', effect: 'NoSchedule' }, uneven],
+      ['other-value', { key: 'reserved', value: 'web' }, accepted],
+      ['other-effect', { operator: 'Exists', effect: 'NoExecute' }, accepted]
+    ] as const)
+      await t.rejects(tryUpdate(overlay(name, 'autoscale', { tolerations: [toleration] })), outcome, name)
     await shell(`kubectl label node b1 ${zoneKey}-`)
     await t.rejects(tryUpdate(), /the node b1 has no zone/)
     await shell(`${documented('kubernetes', 'ScheduleAnyway').trim()} --wait=false`)
