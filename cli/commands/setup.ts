@@ -3,8 +3,8 @@ import { interruptible } from '../interruption.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 export const notes = `
-Hosts need version 2.9 or newer. If there is none, apt-get is used as root, or if sudo needs no password; on macOS, brew. If the
-server is outdated, the pinned release goes to ~/.local/share/carillon/bin. If that fails, the outdated one stays in use, with a
+Hosts need version 2.9 or newer. If there is none, or an outdated one, the pinned release goes to ~/.local/share/carillon/bin.
+If that fails, a missing server comes from brew or apt-get (as root, or if sudo needs no password). An outdated one is used with a
 warning. HTTPS_PROXY needs curl. carillon dev installs a server only if there is none; carillon host and startHost never do.
 If CARILLON_NATS_SERVER is set, only that program is checked.`
 
@@ -12,7 +12,7 @@ If CARILLON_NATS_SERVER is set, only that program is checked.`
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Find a nats-server that hosts can use, or install one (with apt, brew, or a pinned release), and print its version and path.'
+      'Find a nats-server that hosts can use, or install one (a pinned release, or with apt or brew), and print its version and path.'
     )
     .action(async () => {
       const { version, path } = await natsServerFor(terminal, 'always')

@@ -40,14 +40,20 @@ export function releaseFor(platform: string, arch: string): NatsRelease | undefi
 
 /**
  * Downloads the archive, verifies its checksum before unpacking, and installs the program in `folder`.
+ * @param answerMsMax how long the site may take to begin its answer
  * @throws {Error} the download failed, or the checksum differs
  */
-export async function installRelease(release: NatsRelease, folder: string, signal: AbortSignal): Promise<void> {
+export async function installRelease(
+  release: NatsRelease,
+  folder: string,
+  signal: AbortSignal,
+  answerMsMax = 60_000
+): Promise<void> {
   mkdirSync(folder, { recursive: true })
   const work = mkdtempSync(join(folder, '.download-'))
   try {
     const archive = join(work, 'archive.tar.gz')
-    writeFileSync(archive, await verified(await download(release.url, work, signal), release.sha256))
+    writeFileSync(archive, await verified(await download(release.url, work, signal, answerMsMax), release.sha256))
     const { status, output } = await programRunner(signal)('tar', ['-xzf', archive, '-C', work, release.member])
     if (status !== 0) throw new Error(`tar could not unpack it: ${output.trim()}`)
     const program = join(work, release.member)
@@ -59,17 +65,24 @@ export async function installRelease(release: NatsRelease, folder: string, signa
 }
 
 /** Node 20 ignores proxies, so curl does the download if the environment names one. */
-async function download(url: string, work: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+async function download(url: string, work: string, signal: AbortSignal, answerMsMax: number): Promise<AsyncIterable<Uint8Array>> {
+  const seconds = Math.ceil(answerMsMax / 1_000)
   const proxy = proxyVariables.find(name => process.env[name])
   if (proxy !== undefined) {
     const file = join(work, 'unverified')
-    const limits = ['--connect-timeout', `${connectSecondsMax}`, '--max-filesize', `${archiveBytesMax}`]
+    const waits = ['--connect-timeout', `${Math.min(seconds, connectSecondsMax)}`, '--speed-time', `${seconds}`]
+    const limits = [...waits, '--max-filesize', `${archiveBytesMax}`]
     const { status, output } = await programRunner(signal)('curl', ['-fsSL', ...limits, '--output', file, url])
     if (status === 0) return createReadStream(file)
     // The address of a proxy may contain a password.
     if (status !== 127) throw new Error(`${output.trim().replaceAll(process.env[proxy]!, '…')} (${proxy} is set)`)
   }
-  const response = await fetch(url, { signal }).catch((error: Error) => {
+  signal.throwIfAborted()
+  const request = new AbortController()
+  signal.addEventListener('abort', () => request.abort(signal.reason), { once: true })
+  const timer = setTimeout(() => request.abort(new Error(`the server did not answer within ${seconds} s`)), answerMsMax)
+  const answer = fetch(url, { signal: request.signal }).finally(() => clearTimeout(timer))
+  const response = await answer.catch((error: Error) => {
     throw proxy === undefined ? error : new Error(`${proxy} needs curl, which is not installed`, { cause: error })
   })
   if (!response.ok || response.body === null) throw new Error(`the server answered ${response.status} ${response.statusText}`)

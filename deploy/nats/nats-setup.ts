@@ -4,7 +4,7 @@ import { findNatsServer, isExecutable, isStoppable, type NatsBinary, ownNatsFold
 import type { Clock } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { programRunner, type RunProgram } from '../machine/program-run.ts'
-import { installRelease, pinnedVersion, releaseFor } from './nats-release.ts'
+import { installRelease, type NatsRelease, pinnedVersion, releaseFor } from './nats-release.ts'
 
 /** One way to install nats-server. */
 export interface InstallWay {
@@ -12,6 +12,8 @@ export interface InstallWay {
   readonly name: string
   /** Time limit. A package manager has none, since stopping it may leave a package half installed. */
   readonly msMax?: number
+  /** If so, it is tried only while there is no server at all. */
+  readonly isLastResort?: boolean
   /** @throws {Error} the installation failed */
   install(signal: AbortSignal): Promise<void>
 }
@@ -36,10 +38,12 @@ const tailLines = 10
 const downloadMsMax = 180_000
 /** How long a start waits for a better server than the one it has. */
 const replaceMsMax = 10_000
+/** How long a silent network may delay the system's package. */
+const firstAnswerMsMax = 5_000
 
 /**
- * Finds the nats-server to use. If there is none, it is installed: with apt (as root, or with sudo if it needs no password), with
- * brew, or as the pinned release in this user's own folder. An outdated one is used only if that release cannot be had, and
+ * Finds the nats-server to use. If there is none, it is installed: as the pinned release in this user's own folder, or else with
+ * apt (as root, or with sudo if it needs no password) or brew. An outdated one is used only if that release cannot be had, and
  * with a warning.
  * @throws {Error} CARILLON_NATS_SERVER names an unusable program, or all installations failed; the message says what to do
  */
@@ -67,6 +71,7 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
   const tried: string[] = []
   for (const way of isSettled() ? [] : await ways(programRunner(signal), found !== undefined)) {
     if (isSettled() || signal?.aborted === true) break
+    if (way.isLastResort === true && found !== undefined) continue
     say(`Installing nats-server (${way.name}) …`)
     try {
       await installWithin(way, found !== undefined && replaces === 'once' ? replaceMsMax : way.msMax, clock, signal)
@@ -124,11 +129,23 @@ function noteFailure(path: string, lines: readonly string[]): void {
 
 /** @param hasServer if so, the system's packages stay as they are, since other programs may use them */
 async function waysHere(run: RunProgram, hasServer: boolean): Promise<InstallWay[]> {
-  const ways = hasServer ? [] : await packageWays(run)
-  const release = releaseFor(process.platform, process.arch)
-  if (release !== undefined)
-    ways.push({ name: release.url, msMax: downloadMsMax, install: signal => installRelease(release, ownNatsFolder(), signal) })
-  return ways
+  return orderedWays(releaseFor(process.platform, process.arch), ownNatsFolder(), hasServer ? [] : await packageWays(run))
+}
+
+/** The release comes first, since packages are often outdated and change the system. If they fail too, it gets more time. */
+export function orderedWays(
+  release: NatsRelease | undefined,
+  folder: string,
+  packages: InstallWay[],
+  firstMsMax = firstAnswerMsMax
+): InstallWay[] {
+  if (release === undefined) return packages
+  const download = (answerMsMax?: number): InstallWay => ({
+    name: release.url,
+    msMax: downloadMsMax,
+    install: signal => installRelease(release, folder, signal, answerMsMax)
+  })
+  return packages.length === 0 ? [download()] : [download(firstMsMax), ...packages, { ...download(), isLastResort: true }]
 }
 
 async function packageWays(run: RunProgram): Promise<InstallWay[]> {
