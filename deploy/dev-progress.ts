@@ -2,8 +2,10 @@ import { logDirectory } from '../storage/table/table.ts'
 import { bytesIn } from '../storage/table/table-map.ts'
 import { askHost } from './machine/host-question.ts'
 
-/** Pause between two lines. Even with the request to each host, a line appears at least every two seconds. */
+/** Pause between two updates. Even with the request to each host, there is one at least every two seconds. */
 const everyMs = 1_200
+/** In a pipe or a file, a line without news is printed only after this long. */
+const repeatMs = 30_000
 const answerMsMax = 300
 /** Shorter logs are recovered too quickly to be worth a message. */
 const longLogBytes = 8 * 1024 * 1024
@@ -26,6 +28,7 @@ export interface DevProgress {
 export function tellProgress(hosts: () => readonly StartingHost[], token: string, output: ProgressOutput): DevProgress {
   const startedMs = performance.now()
   let isOver = false
+  let printed = { news: '', atMs: startedMs }
   let timer: NodeJS.Timeout
   const tell = async (): Promise<void> => {
     const states = await Promise.all(hosts().map(host => stateOf(host, token)))
@@ -33,9 +36,14 @@ export function tellProgress(hosts: () => readonly StartingHost[], token: string
     const at = states.findIndex(state => state !== undefined)
     const what = at < 0 ? 'the hosts are finding each other' : `${hosts()[at]?.name} ${states[at]}`
     const ready = states.filter(state => state === undefined).length
-    const line = `  ${Math.round((performance.now() - startedMs) / 1000)} s, ${ready} of ${states.length} hosts ready: ${what}`
+    const [news, atMs] = [`${ready} of ${states.length} hosts ready: ${what}`, performance.now()]
+    const line = `  ${Math.round((atMs - startedMs) / 1000)} s, ${news}`
     // On a terminal, the next text replaces this one.
-    output.write(output.isTTY ? `\u001b[K${line.slice(0, (output.columns ?? 80) - 1)}\r` : `${line}\n`)
+    if (output.isTTY) output.write(`\u001b[K${line.slice(0, (output.columns ?? 80) - 1)}\r`)
+    else if (news !== printed.news || atMs - printed.atMs >= repeatMs) {
+      output.write(`${line}\n`)
+      printed = { news, atMs }
+    }
     timer = setTimeout(() => void tell(), everyMs)
   }
   timer = setTimeout(() => void tell(), everyMs)

@@ -39,6 +39,8 @@ export async function build(top = root, { check = true } = {}) {
   const { writeTracedFiles } = await import('./traced-files.mjs')
   await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
   await writeCommonJs(top)
+  // Its service would keep its memory for as long as this process lives, and `npm start` goes on to run a cluster.
+  await (await import('esbuild')).stop()
   writeTracedFiles(top)
   writeFileSync(join(out, stampName), before)
 }

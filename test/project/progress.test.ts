@@ -83,3 +83,18 @@ t.test('local cluster: a slow start → it prints how many hosts are ready, and 
   await output.says(/^ {2}\d+ s, 1 of 2 hosts ready: host-2 is reading its log, 20 MiB left\n$/)
   progress.end()
 })
+
+t.test('set-up into a pipe: a step lasts for several updates → one line', async t => {
+  const [pipe, terminal] = [new Output(false), new Output(true)]
+  const twoUpdates = () => terminal.says(/building/).then(() => terminal.says(/building/))
+  await withProgress('building', () => withProgress('building', twoUpdates, terminal), pipe)
+  t.equal(pipe.texts.length, 1)
+})
+
+t.test('local cluster into a pipe: nothing changes for several updates → one line', async t => {
+  const [pipe, terminal] = [new Output(false), new Output(true)]
+  const both = [pipe, terminal].map(output => tellProgress(() => [], '', output))
+  for (let update = 0; update < 2; update++) await terminal.says(/hosts ready/)
+  for (const progress of both) progress.end()
+  t.equal(pipe.texts.length, 1)
+})

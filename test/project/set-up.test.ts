@@ -47,6 +47,22 @@ t.test('build: done once → current, until a source is changed or added', async
   t.notOk(buildIsCurrent(top), 'a new source')
 })
 
+t.test('build: done → the bundler’s service ends, although the process goes on', async t => {
+  const top = project(t.testdir())
+  writeTree(top, {
+    'console/index.html': '',
+    'console/main.tsx': '',
+    'console/style.css': '',
+    'start.mjs': `import { subscribe } from 'node:diagnostics_channel'
+      const children = []
+      subscribe('child_process', ({ process }) => children.push(process))
+      const { build } = await import(${JSON.stringify(pathToFileURL(join(root, 'scripts/build.mjs')).href)})
+      await build(process.argv[2])
+      console.log(children.filter(child => child.spawnargs.some(word => word.startsWith('--service'))).map(child => child.killed).join())`
+  })
+  t.strictSame(await runScript(join(top, 'start.mjs'), [top]), { status: 0, stdout: 'true\n', stderr: '' })
+})
+
 t.test('build: a source was deleted → its output is deleted, too', async t => {
   const top = project(t.testdir())
   await build(top)
