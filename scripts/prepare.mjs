@@ -8,13 +8,15 @@ import { npmCommand } from './dependencies.mjs'
 import { exclusively } from './exclusive.mjs'
 import { fail } from './set-up-error.mjs'
 
-const { npm_command: command, npm_config_local_prefix: prefix } = process.env
+const { npm_command: command, npm_config_local_prefix: prefix, npm_lifecycle_event: event } = process.env
 const isReleased = command === 'pack' || command === 'publish'
 // `npm ci` and `npm install` in a checkout only install packages. Commands that need a build make it themselves.
 const isOwnInstallation = !isReleased && prefix !== undefined && realpathSync(prefix) === root
+// pnpm installs from git by `npm install` and `npm run prepack` in a clone. In a release, `prepare` follows `prepack`.
+const isWanted = event === 'prepack' ? !isReleased : !isOwnInstallation
 
 try {
-  if (!isOwnInstallation)
+  if (isWanted)
     await exclusively(join(root, '.setup', 'lock'), async () => {
       if (isReleased) {
         // No file of an earlier build may get into the package.
