@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import suite, { keyvIteratorTests } from '@keyv/test-suite'
 import { build } from 'esbuild'
 import session from 'express-session'

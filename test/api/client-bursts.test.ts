@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import type { Socket } from 'node:net'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import { generateKeyPairSync } from 'node:crypto'
 import dns from 'node:dns'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'

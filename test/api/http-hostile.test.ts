@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'

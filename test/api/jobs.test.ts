@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { AsyncLocalStorage } from 'node:async_hooks'
 import t, { type Test } from 'tap'
 import type { Job, JobChanges, JobHandlers, JobTime, WorkOptions } from '../../api/client/index.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { connect, type Socket } from 'node:net'
 import t from 'tap'
 import { Endpoint } from '../../bus/links/endpoint.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { createConnection } from 'node:net'
 import { connect, errors, headers, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'

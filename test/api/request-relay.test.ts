@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { connect, type Msg, type NatsConnection, type SubscriptionOptions } from 'nats'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

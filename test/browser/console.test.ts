@@ -1,4 +1,4 @@
-// test: slow, alone, seconds 420
+// test: gate, alone, seconds 420
 import t from 'tap'
 import { startCluster } from '../cluster/cluster-rig.ts'
 import { browserPath, logIn, openBrowser, type Phase, type Scene, token, visit } from './browser-rig.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { connect } from 'node:net'
 import { connect as connectNats, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'

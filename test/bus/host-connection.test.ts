@@ -1,4 +1,4 @@
-// test: slow, seconds 300
+// test: gate, seconds 300
 import { type AddressInfo, createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { Outbox } from '../../bus/delivery/outbox.ts'
 import { addressOf, type Envelope, threadAddressOf } from '../../bus/bus.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from 'nats'

@@ -1,4 +1,4 @@
-// test: slow, alone
+// test: gate, alone
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { needOf } from '../../cli/connection/command-needs.ts'
 import { wholeProgram } from '../../cli/command-line.ts'

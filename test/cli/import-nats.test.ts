@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import assert from 'node:assert/strict'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

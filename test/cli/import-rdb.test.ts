@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { Crc64 } from '../../cli/dumps/redis/rdb-entries.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'

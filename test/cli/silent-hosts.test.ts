@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { connect } from 'nats'

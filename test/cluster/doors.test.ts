@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: gate, seconds 300
 import t from 'tap'
 import { eventContract, kvDoorContract } from '../api/kv-door-contract.ts'
 import { mapContract } from '../api/map-contract.ts'

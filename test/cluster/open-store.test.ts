@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: gate, seconds 240
 import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

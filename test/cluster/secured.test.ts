@@ -1,4 +1,4 @@
-// test: seconds 180
+// test: gate, seconds 180
 import { connect as connectNats } from 'nats'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import t from 'tap'
 import { LmdbHarness } from '../storage/lmdb-harness.ts'
 import { storeContract } from './record-store-contract.ts'

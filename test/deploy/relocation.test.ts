@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

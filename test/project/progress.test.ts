@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'

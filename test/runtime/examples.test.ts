@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, symlinkSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'

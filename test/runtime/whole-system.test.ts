@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

@@ -1,4 +1,4 @@
-// test: own process, seconds 300
+// test: slow, own process, seconds 300
 import t from 'tap'
 import { dataTree } from '../../actors/tree.ts'
 import { vnode } from '../../actors/vnode/vnode.ts'

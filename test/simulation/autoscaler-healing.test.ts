@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { ScaleOrder } from '../../actors/moves/autoscaler-protocol.ts'
 import { replicasFor } from '../../deploy/scale/kubernetes-actuator.ts'

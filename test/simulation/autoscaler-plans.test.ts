@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { PlanOrder } from '../../actors/membership/gossip-protocol.ts'
 import { isGone } from '../../model/membership/membership.ts'

@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type ChangesPulled, feedServerOf } from '../../actors/feed/feed-protocol.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { workWanted } from '../../actors/repair/work/work-wanted.ts'
 import { versionWithRange, wireOfScalerByName } from '../../model/wire-version.ts'

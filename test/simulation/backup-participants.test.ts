@@ -1,3 +1,4 @@
+// test: slow
 import t, { type Test } from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { owedEnd, owedStart } from '../../model/repair/owed.ts'

@@ -1,4 +1,4 @@
-// test: own process, seconds 300
+// test: slow, own process, seconds 300
 import t, { type Test } from 'tap'
 import { errorOf } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'

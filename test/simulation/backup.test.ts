@@ -1,3 +1,4 @@
+// test: slow
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import t from 'tap'
 import { positionsOf } from '../../actors/feed/feed-protocol.ts'
 import { keyOfText } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { resizingBuckets } from '../../simulation/checks/replica-check.ts'

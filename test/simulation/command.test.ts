@@ -1,4 +1,4 @@
-// test: own process, seconds 240
+// test: slow, own process, seconds 240
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type ConsumerObserver, runConsumers } from '../../simulation/consumers/consumer-run.ts'
 import { type ConsumerScenario, drawConsumerScenario } from '../../simulation/consumers/consumer-scenario.ts'

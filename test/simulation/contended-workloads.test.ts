@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import t from 'tap'
 import { limits } from '../../model/limits.ts'
 import { runScenario } from '../../simulation/run.ts'

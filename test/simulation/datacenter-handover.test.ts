@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import { vnodeNameOf } from '../../actors/ring/ring-view.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { hostOf } from '../../bus/bus.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { Key } from '../../model/key.ts'
 import { crashesOf } from './exchange-cluster.ts'

@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import { type FaultKind, faultKinds, type PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import t from 'tap'

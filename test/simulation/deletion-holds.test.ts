@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import { deepStrictEqual } from 'node:assert'
 import t, { type Test } from 'tap'
 import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'

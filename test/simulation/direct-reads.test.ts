@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { StoreCore } from '../../api/client/store-core.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import {
   areEqual,

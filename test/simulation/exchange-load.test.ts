@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { CoordinatorMessage, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'

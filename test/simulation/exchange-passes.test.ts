@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { ExchangeMessage, ExchangeReply } from '../../actors/repair/exchange/exchange-protocol.ts'

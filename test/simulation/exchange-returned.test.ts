@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { areEqual, contentsOf, crashesOf, exchangeTraffic, keyAt, place, recordOf, stoppedCluster } from './exchange-cluster.ts'
 

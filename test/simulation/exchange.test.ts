@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { emptyContext } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t, { type Test } from 'tap'
 import { ChangeList } from '../../actors/vnode/changes/change-list.ts'
 import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { sinceFirst } from '../../actors/feed/feed-protocol.ts'
 import { keyOfText } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { isHealing } from '../../model/moves/ring-change.ts'

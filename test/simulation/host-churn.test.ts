@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import t from 'tap'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { patienceMs, ProgramWorld } from '../../simulation/programs/program-world.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { readinessOf } from '../../ops/cluster/readiness.ts'
 import { StoreCore } from '../../api/client/store-core.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { decodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import { inBatches, keysOf } from '../../simulation/consumers/writer.ts'

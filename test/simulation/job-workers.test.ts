@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { Job, JobHandlers, WorkOptions } from '../../api/client/index.ts'
 import { pause } from '../../runtime/time/clock.ts'

@@ -1,4 +1,4 @@
-// test: seconds 90
+// test: slow, seconds 90
 import t from 'tap'
 import { decodeParcel, encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t, { type Test } from 'tap'
 import type { Gossip } from '../../actors/membership/gossip-protocol.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'

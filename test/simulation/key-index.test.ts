@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { KeyIndexes, listingsBeforeIndex } from '../../actors/vnode/shared/key-indexes.ts'
 import type { KeysOptions } from '../../api/client/bucket-ports.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'

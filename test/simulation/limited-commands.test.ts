@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import t from 'tap'
 import type { SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits, rejectsWith } from '../patterns.ts'

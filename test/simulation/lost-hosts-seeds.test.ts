@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { partitionOf, positionOf } from '../../model/key.ts'
 import { downMs, keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'

@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { keyOfText } from '../../model/key.ts'

@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: slow, seconds 240
 import t from 'tap'
 import { FollowedCluster, notesOn } from './feed-rig.ts'
 

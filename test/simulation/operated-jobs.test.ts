@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { together } from '../../api/client/calls/batch.ts'
 import { askAdmin } from '../../cli/connection/cluster-shapes.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type Asked, BusyThread, isOnDisk } from './busy-thread.ts'
 

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { crashesOf } from './exchange-cluster.ts'

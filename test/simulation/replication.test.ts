@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { crashesOf } from './exchange-cluster.ts'
 import { areAllEqual, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'

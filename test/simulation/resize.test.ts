@@ -1,4 +1,4 @@
-// test: seconds 200
+// test: slow, seconds 200
 import t from 'tap'
 import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type Outcome, runScenario } from '../../simulation/run.ts'

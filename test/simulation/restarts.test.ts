@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { readingOf } from '../../api/reading.ts'
 import { type CausalContext, decodeContext, entriesOf } from '../../model/causal-context.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t, { type Test } from 'tap'
 import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
 import { errorOf } from '../../api/client/errors.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { changeKinds } from '../../simulation/ring-changes/change-kinds.ts'
 import { beginChange, stepsOf } from '../../simulation/ring-changes/fault-run.ts'

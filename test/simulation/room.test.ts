@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import type { PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import type { Fault } from '../../model/fault.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { ScenarioOptions } from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'

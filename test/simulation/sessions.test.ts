@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { StoreError } from '../../api/client/errors.ts'
 import { StoreCore } from '../../api/client/store-core.ts'

@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t, { type Test } from 'tap'
 import { type Outcome, runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { ringObserver, type RingViews } from '../../simulation/cluster/ring-observer.ts'
 import { runScenario } from '../../simulation/run.ts'

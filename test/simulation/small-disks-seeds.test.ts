@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import { noticedMs, SmallDisks, value } from './small-disks-rig.ts'
 

@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: slow, seconds 300
 import t from 'tap'
 import { fits } from '../patterns.ts'
 import { noticedMs, SmallDisks, value } from './small-disks-rig.ts'

@@ -1,4 +1,4 @@
-// test: seconds 600
+// test: slow, seconds 600
 import t from 'tap'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { ringMembers } from '../../model/membership/membership.ts'

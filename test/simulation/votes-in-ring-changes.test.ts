@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Message } from '../../bus/bus.ts'

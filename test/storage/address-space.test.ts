@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'

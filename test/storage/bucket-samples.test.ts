@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import type { Key } from '../../model/key.ts'
 import { BucketSamples } from '../../storage/packing/bucket-samples.ts'

@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'

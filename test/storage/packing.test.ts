@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { SeededRandom } from '../../runtime/random.ts'

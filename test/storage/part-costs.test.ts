@@ -1,4 +1,4 @@
-// test: slow, own process
+// test: gate, own process
 import { spawn } from 'node:child_process'
 import fs, { linkSync, readdirSync, readlinkSync, statSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'

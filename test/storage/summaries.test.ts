@@ -1,4 +1,4 @@
-// test: slow
+// test: gate
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
