@@ -5,13 +5,14 @@ import { parse } from 'yaml'
 import { isStoppable } from '../../bus/server/nats-binary.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { releaseFor } from '../../deploy/nats/nats-release.ts'
+import { unless } from '../abilities.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { composeSchema } from './schemas/compose-schema.ts'
 import { unitOf } from './systemd-unit.ts'
-import { tool, unless } from './tool.ts'
+import { tool } from './tool.ts'
 
 t.test('Compose files → valid, and their settings, secrets, volumes and ports fit together', async t => {
   const compose = parse(read('compose/compose.yaml'), { merge: true }) as Tree
@@ -54,6 +55,11 @@ t.test('Compose files → valid, and their settings, secrets, volumes and ports 
   t.ok(existsSync(join(folder, 'compose', builder['build'].context, builder['build'].dockerfile)))
   for (const { image, build, pull_policy } of others)
     t.strictSame([image, build, pull_policy], [builder['image'], undefined, 'never'], 'it uses the image that the first builds')
+})
+
+t.test('Dockerfile → the image has the programs that the product runs', async t => {
+  const packages = /apt-get install (.*)/.exec(read('compose/Dockerfile'))![1]!.split(' ')
+  for (const name of ['e2fsprogs', 'openssl']) t.ok(packages.includes(name), name)
 })
 
 t.test('Dockerfile → its ports, variables and command are those of the product', async t => {

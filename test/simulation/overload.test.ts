@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type Asked, BusyThread, isOnDisk } from './busy-thread.ts'
 
@@ -50,7 +51,7 @@ for (const [name, times] of [
     thread.load(peak / 2, endMs + 500, endMs + 2_500)
     thread.run(endMs + 4_500)
     const after = asked.filter(each => each.sentMs >= endMs + 500)
-    t.ok(after.every(succeeded), 'half a second after the overload every request succeeds')
+    t.ok(after.length > 0 && after.every(succeeded), 'half a second after the overload every request succeeds')
     t.ok(asked.every(each => each.answer !== '' || each.sentMs < 1_100))
     t.same(thread.crashes, [])
   })
@@ -80,6 +81,7 @@ t.test('I24: a thread overloaded by clients → it still serves writes of other 
   thread.replicates(100, 1_100, 4_100)
   thread.run(7_000)
   const replicates = thread.asked.filter(each => each.kind === 'replicate')
+  t.equal(replicates.length, 300)
   t.ok(replicates.every(succeeded))
   t.ok(Math.max(...replicates.map(tookMs)) < 200)
 })
@@ -109,7 +111,7 @@ for (const from of ['clients', 'other hosts'] as const) {
       else thread.replicates(5_000, 100, 200)
       thread.run(3_000)
       const { asked, written } = thread
-      t.ok(asked.every(succeeded))
+      t.ok(asked.length > 0 && asked.every(succeeded))
       t.ok(Math.max(...asked.filter(({ key }) => !isOnDisk(key)).map(tookMs)) < 5)
       t.ok(asked.filter(each => tookMs(each) > 10).length > 64, 'several requests have waited for the same key')
       t.ok(Math.max(...asked.map(tookMs)) < 55)
