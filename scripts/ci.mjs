@@ -27,7 +27,7 @@ release runs all of these:
 ${rowsOf('release').join('\n')}
 
 The first words of a name, such as seeds, pick all parts that begin with them. --list only prints the names, as JSON.
-CARILLON_CI_SEEDS=7..9 replaces the fresh seeds of seeds, and CARILLON_SOAK_FILES=capacity picks among the files of soak.`
+CARILLON_CI_SEEDS=7..9 replaces the fresh seeds of seeds.`
 
 try {
   const words = process.argv.slice(2)
@@ -50,6 +50,8 @@ function choose(words) {
 /** @returns the exit status */
 async function main(chosen) {
   process.env.CI = 'true'
+  if (process.env.CARILLON_SOAK_FILES)
+    console.warn('CARILLON_SOAK_FILES is ignored, since a part passes only as a whole. Use npm test -- --soak-only WORD.')
   const phases = new Phases()
   await phases.run('set-up', async () => {
     // The other programs wait for their part, so that a lint error shows early.
@@ -57,7 +59,7 @@ async function main(chosen) {
     await fetchHistory()
     await setUp()
   })
-  const { failed, left } = await runParts(withFiles(chosen), part => phases.run(part.name, () => passes(part)))
+  const { failed, left } = await runParts(chosen, part => phases.run(part.name, () => passes(part)))
   console.log(`\n${phases}\n\n${failed.length === 0 ? 'All parts passed.' : `FAILED: ${failed.join(' ')}`}`)
   if (left.length > 0) console.log(`Not run: ${left.join(' ')}`)
   return failed.length === 0 ? 0 : 1
@@ -67,18 +69,6 @@ async function main(chosen) {
 async function fetchHistory() {
   const { output } = await attempt('git', ['rev-parse', '--is-shallow-repository'], { cwd: root })
   if (output.trim() === 'true') await statusOf(['git', 'fetch', '--quiet', '--unshallow'])
-}
-
-/** Gives each part of tests the names of its files, and drops those for which CARILLON_SOAK_FILES leaves none. */
-function withFiles(parts) {
-  const all = findFiles(join(root, 'build'))
-  const words = (process.env.CARILLON_SOAK_FILES ?? '').trim().split(/\s+/)
-  const picked = all.filter(file => words.some(word => file.name.includes(word)))
-  const filesOf = ({ name, tests }) => (name.startsWith('soak-') ? picked : all).filter(tests).map(file => file.name)
-  const kept = parts.map(part => ({ files: part.tests && filesOf(part), ...part })).filter(part => part.files?.length !== 0)
-  if (kept.length === 0)
-    throw new SetUpError(`CARILLON_SOAK_FILES is ${words.join(' ')}: no file of these parts has such a path.`)
-  return kept
 }
 
 async function passes(part) {
@@ -104,8 +94,10 @@ async function passes(part) {
   return statuses.every(status => status === 0)
 }
 
-function callsOf({ name, group, files, commands }) {
-  if (files === undefined) return commands.map(command => [process.execPath, ...command.split(' ')])
+function callsOf({ name, group, tests, commands }) {
+  if (tests === undefined) return commands.map(command => [process.execPath, ...command.split(' ')])
+  const files = findFiles(join(root, 'build')).flatMap(file => (tests(file) ? file.name : []))
+  if (files.length === 0) throw new SetUpError(`The part ${name} has no test file: correct it in scripts/ci-parts.mjs.`)
   // Without names, as the README has it.
   const command = name === 'quick' ? ['npm', 'test', '--'] : [process.execPath, 'scripts/test.mjs', ...files]
   return [[...command, '--no-skips', ...(group === 'gate' ? ['--bail'] : [])]]

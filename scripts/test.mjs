@@ -63,7 +63,7 @@ function readOptions(args) {
 
 /** @returns the exit status */
 async function main(options) {
-  const env = options.bail ? { TAP_BAIL: '1' } : {}
+  const env = {}
   if (options.build === undefined) env.CARILLON_NATS_SERVER = await setUp()
   if (options.coverage) env.NODE_V8_COVERAGE = mkdtempSync(join(tmpdir(), 'carillon-coverage-'))
   // Import these only now, since they need packages that the set-up installs.

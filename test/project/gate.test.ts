@@ -31,6 +31,10 @@ t.test('gate: a test file → runs in exactly one stage or part, apart from repe
   t.strictSame(filesOf([...gate, ...release].filter(part => part.natsServer === undefined)).sort(), sources.sort())
 })
 
+t.test('gate: a part of tests → has files', async t => {
+  t.strictSame(namesOf([...gate, ...release].filter(({ tests }) => tests !== undefined && !files.some(tests))), [])
+})
+
 t.test('gate: an invariant → is in the name of a test that each change runs', async t => {
   const invariants = [...read('docs/internals/testing.md').matchAll(/^\| I(\d+) \|/gm)].map(([, number]) => Number(number))
   const titles = filesOf(gate).flatMap(name => read(name).match(/\.test\(\s*['"`].*/g) ?? [])
