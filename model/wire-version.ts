@@ -24,7 +24,7 @@ export interface WireRange {
  * 20: the steps of a floor name what they apply to, and a consistent read says whether its value had expired. Hosts of an earlier
  * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
  * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
- * 23: no write begins after its timeout.
+ * 23: frames tell their age, and a clear names the hosts that are away. Hosts of an earlier version ignore both.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 23 })
 
@@ -128,9 +128,6 @@ export const wireOfCheckedChanges = 21
 
 /** First version in which a compaction can divide the table. */
 export const wireOfParts = 21
-
-/** First version in which no write begins after its timeout. */
-export const wireOfDeadlines = 23
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
