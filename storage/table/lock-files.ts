@@ -39,7 +39,7 @@ export async function prepareLockFiles(files: readonly TableFile[]): Promise<voi
 async function replaceLocks(files: readonly TableFile[]): Promise<void> {
   if (files.length === 0) return
   for (const file of files) writeFileSync(newLockOf(file), '', { mode: 0o664 })
-  await run('chattr', ['+C', ...files.map(newLockOf)])
+  await turnOffCopying(files.map(newLockOf))
   for (const file of files) {
     const [path, old] = [newLockOf(file), statSync(file.lock, { throwIfNoEntry: false })]
     // LMDB would leave holes, which need space when a reader first uses them.
@@ -52,12 +52,23 @@ async function replaceLocks(files: readonly TableFile[]): Promise<void> {
   }
 }
 
+async function turnOffCopying(paths: readonly string[]): Promise<void> {
+  const change = (...attributes: string[]): Promise<string> => run('chattr', [...attributes, ...paths])
+  try {
+    await change('+C')
+  } catch {
+    // Btrfs refuses while a file has its folder's setting for compression, on or off. Older versions of chattr lack `m`.
+    await change('-c', '-m').catch(() => change('-c'))
+    await change('+C')
+  }
+}
+
 function newLockOf({ lock }: TableFile): string {
   return resolve(`${lock}.new`)
 }
 
-function isOnBtrfs(folder: string): boolean {
-  return process.platform === 'linux' && existsSync(folder) && statfsSync(folder).type === localFileSystems.btrfs
+export function isOnBtrfs(path: string): boolean {
+  return process.platform === 'linux' && existsSync(path) && statfsSync(path).type === localFileSystems.btrfs
 }
 
 /** Node cannot read or set the attributes of files. */

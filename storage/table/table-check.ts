@@ -4,10 +4,12 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { ownLaunch } from '../../model/node-launch.ts'
 import { patience } from '../../model/patience.ts'
-import { diskSpace } from '../directory/disk-space.ts'
+import { diskSpace, fillableBytes } from '../directory/disk-space.ts'
+import { isOnBtrfs } from './lock-files.ts'
 import { PageSet, runPagesMax } from './page-set.ts'
 import { bytesIn } from './table-map.ts'
 import { TablePage } from './table-page.ts'
+import { overwritesInPlace } from './table-room.ts'
 import { partPathsIn, rootFile } from './table.ts'
 
 export const refillOrRestore = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
@@ -234,7 +236,7 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
     )
     const { execArgv, env } = ownLaunch(process)
-    const wasFull = isDiskFull(paths[0]!)
+    const wasFull = lacksRoomToOverwrite(paths[0]!)
     const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     const size = bytesIn([], paths)
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
@@ -250,20 +252,22 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
         .filter(Boolean)
         .join(': ')
       // A read changes the mapped lock file, for which a full disk may have no page.
-      if (signal === 'SIGBUS' && (wasFull || isDiskFull(paths[0]!)))
+      if (signal === 'SIGBUS' && (wasFull || lacksRoomToOverwrite(paths[0]!)))
         return resolve({ why: `its check ended with ${why}, and needs free space on the disk`, isProof: false })
-      // A lack of address space causes the same signals as damage, but while LMDB opens the file.
+      // Otherwise, a lack of disk or address space causes the same signals as damage only while LMDB opens the file.
       const isProof = code === damagedStatus || (hasOpened && (signal === 'SIGBUS' || signal === 'SIGSEGV'))
       resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof })
     })
   })
 }
 
-/** @returns false if the file system does not tell */
-function isDiskFull(path: string): boolean {
+/** Whether the file system may copy a changed page, and has no room for it. @returns false if it does not tell */
+function lacksRoomToOverwrite(path: string): boolean {
   try {
     const { bytes, availableBytes } = diskSpace(path)
-    return bytes > 0 && availableBytes < roomBytesMin
+    if (bytes === 0 || overwritesInPlace(path)) return false
+    // What Btrfs counts as free but not as available is for its metadata, not for root.
+    return (isOnBtrfs(path) ? availableBytes : fillableBytes(path)) < roomBytesMin
   } catch {
     return false
   }

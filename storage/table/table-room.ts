@@ -63,7 +63,7 @@ export function secureRoom(path: string, wanted: WantedRoom): Promise<number> {
 
 async function takeRoom(path: string, { usedBytes, neededBytes, isPart, reserve }: WantedRoom): Promise<number> {
   const wantedBytes = neededBytes + (isPart ? 0 : commitsAhead * commitRoom(path))
-  const isOverwritten = process.platform === 'linux' && overwriting.includes(statfsSync(path).type)
+  const isOverwritten = overwritesInPlace(path)
   const zerosUpTo = (bytes: number): Buffer => Buffer.alloc(Math.max(0, usedBytes + bytes - statSync(path).size))
   // Without zeros, half of the free space is left to the commit logs, which are written meanwhile.
   const measure = async (): Promise<number> => (isOverwritten ? await roomAfter(path, usedBytes) : fillableBytes(path) / 2)
@@ -96,6 +96,10 @@ export function bytesAfter(path: string, usedBytes: number): number {
 /** The zeros that did fit may be enough. */
 function ignoreFullDisk(error: NodeJS.ErrnoException): void {
   if (error.code !== 'ENOSPC' && error.code !== 'EDQUOT') throw error
+}
+
+export function overwritesInPlace(path: string): boolean {
+  return process.platform === 'linux' && overwriting.includes(statfsSync(path).type)
 }
 
 async function roomAfter(path: string, usedBytes: number): Promise<number> {

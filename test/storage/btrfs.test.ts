@@ -3,12 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { failureOf } from '../../storage/directory/pinned-files.ts'
+import { prepareLockFiles } from '../../storage/table/lock-files.ts'
 import { checkParts } from '../../storage/table/table-check.ts'
-import { partFile, rootFile } from '../../storage/table/table.ts'
-import { fillDisk } from '../cluster/full-disk.ts'
+import { fileAt, partFile, rootFile } from '../../storage/table/table.ts'
+import { unlessMounting } from '../abilities.ts'
+import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
@@ -83,8 +85,18 @@ t.test('Btrfs: a new, compacted, divided or older table → only its lock files 
   })
 })
 
-t.test('table check: its walk dies of SIGBUS on a full disk → no verdict until there is space', { skip }, async t => {
-  const harness = new LmdbHarness({ sealAfterMs: 2 }, mkdtempSync(join(disk, 'store-')))
+t.test('Btrfs: a folder with compression turned on or off → its lock files are changed in place too', { skip }, async t => {
+  for (const compression of ['zstd', 'none']) {
+    const folder = mkdtempSync(join(disk, 'folder-'))
+    run('btrfs', 'property', 'set', folder, 'compression', compression)
+    const file = fileAt(join(folder, '000.mdb'))
+    await prepareLockFiles([file])
+    t.notOk(isCopied(file.lock), compression)
+  }
+})
+
+async function truncatedTable(t: Test, folder: string): Promise<string> {
+  const harness = new LmdbHarness({ sealAfterMs: 2 }, mkdtempSync(join(folder, 'store-')))
   t.teardown(() => harness.end())
   const store = await harness.open()
   const keys = Array.from({ length: 2_000 }, (_, at) => keyOfText('bells', `${at}`))
@@ -94,6 +106,18 @@ t.test('table check: its walk dies of SIGBUS on a full disk → no verdict until
   await harness.kill()
   const { data } = rootFile(harness.directory)
   truncateSync(data, 2 * 65_536)
+  return data
+}
+
+t.test('table check: truncated, on a full disk that overwrites in place → damaged', { skip: unlessMounting() }, async t => {
+  const folder = mounted(t, 'size=32m')
+  const data = await truncatedTable(t, folder)
+  fillDisk(join(folder, 'filler'))
+  t.match((await checkParts([data])).get(0), /is truncated/)
+})
+
+t.test('table check: its walk dies of SIGBUS on a full disk → no verdict until there is space', { skip }, async t => {
+  const data = await truncatedTable(t, disk)
   await whileFull(() => t.rejects(checkParts([data]), /may be truncated, but .* needs free space/))
   t.match((await checkParts([data])).get(0), /is truncated/)
 })

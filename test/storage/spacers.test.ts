@@ -49,7 +49,7 @@ void t.test('table: 16,000 pairs in key order over 8 partitions → pages are fu
   t.equal(entryCount, pairs + 2 * partitions + 2)
   // Bytes of a pair: 8 for the node, 2 for its offset, the key with its partition, and the record with its frame.
   const bytesOfPairs = pairs * (10 + 2 + keyAt(0).length + recordBytes + 6)
-  const skip = pageSize > 4_096 && 'spacers fill only pages of 4 KiB'
+  const skip = pageSize > 4_096 && 'optional: spacers fill only pages of 4 KiB'
   t.ok(treeLeafPageCount * pageSize < bytesOfPairs * 1.15, `${treeLeafPageCount} leaf pages for ${bytesOfPairs} bytes`, { skip })
   const store = await harness.open()
   for (let partition = 0; partition < partitions; partition++) {
