@@ -7,6 +7,8 @@ import { patience } from '../../model/patience.ts'
 
 /** Debian installs daemons in folders that are not on an ordinary user's PATH. */
 const systemFolders = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin']
+/** Where a set-up by root leaves a copy for all users. It is on no PATH, so other programs keep their server. */
+export const sharedNatsFolder = '/usr/local/share/carillon/bin'
 /** Folder used by earlier versions of the checkout's set-up. */
 const checkoutFolder = join(fileURLToPath(import.meta.url), '../../../../.setup/bin')
 const versionMin = [2, 9] as const
@@ -26,7 +28,7 @@ export function ownNatsFolder(environment: NodeJS.ProcessEnv = process.env): str
 }
 
 /**
- * Finds nats-server. Unless a path is given, searches the PATH, the system's folders, and the folder of `carillon setup`. Takes
+ * Finds nats-server. Unless a path is given, searches the PATH, the system's folders, and the folders of `carillon setup`. Takes
  * the first program that is recent enough, but prefers one without known flaws.
  * @param given a path that must work; there is no fallback
  * @param path the PATH to search
@@ -35,7 +37,7 @@ export function ownNatsFolder(environment: NodeJS.ProcessEnv = process.env): str
 export async function findNatsServer(
   given: string | undefined,
   path: string | undefined,
-  furtherFolders: readonly string[] = [...systemFolders, ownNatsFolder(), checkoutFolder]
+  furtherFolders: readonly string[] = [...systemFolders, ownNatsFolder(), sharedNatsFolder, checkoutFolder]
 ): Promise<NatsBinary> {
   if (given !== undefined && given !== '') return checked(given)
   let refusal: unknown

@@ -1,6 +1,16 @@
 import { createHash } from 'node:crypto'
-import { chmodSync, createReadStream, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import {
+  chmodSync,
+  createReadStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
+import { dirname, join } from 'node:path'
 import { collectBytes } from '../../model/collected-bytes.ts'
 import { programRunner } from '../machine/program-run.ts'
 
@@ -40,7 +50,7 @@ export function releaseFor(platform: string, arch: string): NatsRelease | undefi
 
 /**
  * Downloads the archive, verifies its checksum before unpacking, and installs the program in `folder`.
- * @param answerMsMax how long the site may take to begin its answer
+ * @param answerMsMax how long the site may be silent, before or within its answer
  * @throws {Error} the download failed, or the checksum differs
  */
 export async function installRelease(
@@ -53,7 +63,7 @@ export async function installRelease(
   const work = mkdtempSync(join(folder, '.download-'))
   try {
     const archive = join(work, 'archive.tar.gz')
-    writeFileSync(archive, await verified(await download(release.url, work, signal, answerMsMax), release.sha256))
+    writeFileSync(archive, await verified(download(release.url, work, signal, answerMsMax), release.sha256))
     const { status, output } = await programRunner(signal)('tar', ['-xzf', archive, '-C', work, release.member])
     if (status !== 0) throw new Error(`tar could not unpack it: ${output.trim()}`)
     const program = join(work, release.member)
@@ -64,8 +74,30 @@ export async function installRelease(
   }
 }
 
+/** Copies the program in `folder` to `shared`, so that all users can run it, whatever the umask. */
+export function shareRelease(folder: string, shared: string): void {
+  createPublicFolder(shared)
+  const work = mkdtempSync(join(shared, '.copy-'))
+  try {
+    const program = join(work, 'nats-server')
+    // `copyFile` may keep the owner that the archive named, who could then change the program.
+    writeFileSync(program, readFileSync(join(folder, 'nats-server')))
+    chmodSync(program, 0o755)
+    renameSync(program, join(shared, 'nats-server'))
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+}
+
+function createPublicFolder(path: string): void {
+  if (existsSync(path)) return
+  createPublicFolder(dirname(path))
+  mkdirSync(path, { recursive: true })
+  chmodSync(path, 0o755)
+}
+
 /** Node 20 ignores proxies, so curl does the download if the environment names one. */
-async function download(url: string, work: string, signal: AbortSignal, answerMsMax: number): Promise<AsyncIterable<Uint8Array>> {
+async function* download(url: string, work: string, signal: AbortSignal, answerMsMax: number): AsyncIterable<Uint8Array> {
   const seconds = Math.ceil(answerMsMax / 1_000)
   const proxy = proxyVariables.find(name => process.env[name])
   if (proxy !== undefined) {
@@ -73,7 +105,7 @@ async function download(url: string, work: string, signal: AbortSignal, answerMs
     const waits = ['--connect-timeout', `${Math.min(seconds, connectSecondsMax)}`, '--speed-time', `${seconds}`]
     const limits = [...waits, '--max-filesize', `${archiveBytesMax}`]
     const { status, output } = await programRunner(signal)('curl', ['-fsSL', ...limits, '--output', file, url])
-    if (status === 0) return createReadStream(file)
+    if (status === 0) return yield* createReadStream(file)
     // The address of a proxy may contain a password.
     if (status !== 127) throw new Error(`${output.trim().replaceAll(process.env[proxy]!, '…')} (${proxy} is set)`)
   }
@@ -81,12 +113,19 @@ async function download(url: string, work: string, signal: AbortSignal, answerMs
   const request = new AbortController()
   signal.addEventListener('abort', () => request.abort(signal.reason), { once: true })
   const timer = setTimeout(() => request.abort(new Error(`the server did not answer within ${seconds} s`)), answerMsMax)
-  const answer = fetch(url, { signal: request.signal }).finally(() => clearTimeout(timer))
-  const response = await answer.catch((error: Error) => {
-    throw proxy === undefined ? error : new Error(`${proxy} needs curl, which is not installed`, { cause: error })
-  })
-  if (!response.ok || response.body === null) throw new Error(`the server answered ${response.status} ${response.statusText}`)
-  return response.body
+  try {
+    const response = await fetch(url, { signal: request.signal }).catch((error: Error) => {
+      throw proxy === undefined ? error : new Error(`${proxy} needs curl, which is not installed`, { cause: error })
+    })
+    if (!response.ok || response.body === null) throw new Error(`the server answered ${response.status} ${response.statusText}`)
+    timer.refresh()
+    for await (const chunk of response.body) {
+      timer.refresh()
+      yield chunk
+    }
+  } finally {
+    clearTimeout(timer)
+  }
 }
 
 async function verified(body: AsyncIterable<Uint8Array>, sha256: string): Promise<Buffer> {

@@ -1,10 +1,18 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { findNatsServer, isExecutable, isStoppable, type NatsBinary, ownNatsFolder } from '../../bus/server/nats-binary.ts'
+import {
+  findNatsServer,
+  isExecutable,
+  isStoppable,
+  type NatsBinary,
+  ownNatsFolder,
+  sharedNatsFolder
+} from '../../bus/server/nats-binary.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { programRunner, type RunProgram } from '../machine/program-run.ts'
-import { installRelease, type NatsRelease, pinnedVersion, releaseFor } from './nats-release.ts'
+import { installRelease, type NatsRelease, pinnedVersion, releaseFor, shareRelease } from './nats-release.ts'
 
 /** One way to install nats-server. */
 export interface InstallWay {
@@ -12,10 +20,12 @@ export interface InstallWay {
   readonly name: string
   /** Time limit. A package manager has none, since stopping it may leave a package half installed. */
   readonly msMax?: number
-  /** If so, it is tried only while there is no server at all. */
+  /** If so, a start tries it only while there is no server at all. */
   readonly isLastResort?: boolean
   /** @throws {Error} the installation failed */
   install(signal: AbortSignal): Promise<void>
+  /** Lets other users run what was installed. */
+  share?(): void
 }
 
 export interface SetupOptions {
@@ -71,11 +81,13 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
   const tried: string[] = []
   for (const way of isSettled() ? [] : await ways(programRunner(signal), found !== undefined)) {
     if (isSettled() || signal?.aborted === true) break
-    if (way.isLastResort === true && found !== undefined) continue
+    if (way.isLastResort === true && found !== undefined && replaces !== 'always') continue
     say(`Installing nats-server (${way.name}) …`)
     try {
       await installWithin(way, found !== undefined && replaces === 'once' ? replaceMsMax : way.msMax, clock, signal)
       found = await look()
+      const failure = failureOf(() => way.share?.())
+      if (failure !== undefined) say(`Other users must run "npx carillon setup" themselves: ${failure.message}`)
     } catch (error) {
       tried.push(`${way.name} failed: ${reasonOf(error)}`)
     }
@@ -129,13 +141,14 @@ function noteFailure(path: string, lines: readonly string[]): void {
 
 /** @param hasServer if so, the system's packages stay as they are, since other programs may use them */
 async function waysHere(run: RunProgram, hasServer: boolean): Promise<InstallWay[]> {
-  return orderedWays(releaseFor(process.platform, process.arch), ownNatsFolder(), hasServer ? [] : await packageWays(run))
+  const folders = { own: ownNatsFolder(), shared: process.getuid?.() === 0 ? sharedNatsFolder : undefined }
+  return orderedWays(releaseFor(process.platform, process.arch), folders, hasServer ? [] : await packageWays(run))
 }
 
 /** The release comes first, since packages are often outdated and change the system. If they fail too, it gets more time. */
 export function orderedWays(
   release: NatsRelease | undefined,
-  folder: string,
+  { own, shared }: { readonly own: string; readonly shared?: string | undefined },
   packages: InstallWay[],
   firstMsMax = firstAnswerMsMax
 ): InstallWay[] {
@@ -143,7 +156,10 @@ export function orderedWays(
   const download = (answerMsMax?: number): InstallWay => ({
     name: release.url,
     msMax: downloadMsMax,
-    install: signal => installRelease(release, folder, signal, answerMsMax)
+    install: signal => installRelease(release, own, signal, answerMsMax),
+    share: () => {
+      if (shared !== undefined) shareRelease(own, shared)
+    }
   })
   return packages.length === 0 ? [download()] : [download(firstMsMax), ...packages, { ...download(), isLastResort: true }]
 }

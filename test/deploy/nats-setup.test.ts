@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { until } from '../../bench/targets/waiting.ts'
@@ -129,13 +129,55 @@ t.test('nats-server setup: none found → the download first, then the package, 
   await once(site.listen(0, '127.0.0.1'), 'listening')
   const base = `http://127.0.0.1:${(site.address() as AddressInfo).port}`
   const ways = (path: string, system: InstallWay) =>
-    orderedWays({ version: '1', url: base + path, member: '', sha256: '' }, join(top, 'own'), [system], 1)
+    orderedWays({ version: '1', url: base + path, member: '', sha256: '' }, { own: join(top, 'own') }, [system], 1)
 
   await rejectsWith(t, ready(ways('/gone', unwanted)), { message: /answered 404.*\nnats-server could not be installed/ })
   fits(t, messages.splice(0), [/gone/, /unwanted/, /gone/])
   const apt: InstallWay = { name: 'apt', install: async () => void fakeServer(join(top, 'bin/nats-server'), '2.10.7') }
   t.equal((await ready(ways('/silent', apt), '', { replaces: 'once' })).version, '2.10.7')
   fits(t, messages, [/^Installing.*silent/, /^Installing.*apt/, /silent failed: the server did not answer/, outdated])
+})
+
+/** A release whose site answers as the test says. */
+async function servedRelease(t: Test, top: string, answer: (response: ServerResponse, archive: Buffer) => unknown) {
+  const member = 'release/nats-server'
+  fakeServer(join(top, member), '2.15.1')
+  const archive = execFileSync('tar', ['-czf', '-', '-C', top, member])
+  const site = createServer((_, response) => void answer(response, archive))
+  t.teardown(() => site.close().closeAllConnections())
+  await once(site.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(site.address() as AddressInfo).port}`
+  return { version: '2.15.1', url, member, sha256: createHash('sha256').update(archive).digest('hex') }
+}
+
+t.test('nats-server release: the site falls silent within its answer → the download fails', async t => {
+  const top = t.testdir()
+  const release = await servedRelease(t, top, (response, archive) => response.write(archive.subarray(0, 9)))
+  await rejectsWith(t, installRelease(release, join(top, 'own'), new AbortController().signal, 300), {
+    message: /did not answer/
+  })
+})
+
+t.test('nats-server setup: a slow site and an outdated package → set-up downloads again, and waits longer', async t => {
+  const { top, ready } = machine(t)
+  const packaged = join(top, 'bin/nats-server')
+  const release = await servedRelease(t, top, (response, archive) => existsSync(packaged) && response.end(archive))
+  const apt: InstallWay = { name: 'apt', install: async () => void fakeServer(packaged, '2.10.7') }
+  t.equal((await ready(orderedWays(release, { own: join(top, 'own') }, [apt], 1))).version, '2.15.1')
+})
+
+t.test('nats-server setup: with a shared folder → all users can run a copy; if that fails, it only says so', async t => {
+  const { top, messages, ready } = machine(t)
+  const release = await servedRelease(t, top, (response, archive) => response.end(archive))
+  const [own, shared] = [join(top, 'own'), join(top, 'shared/bin')]
+  const umask = process.umask(0o077)
+  await ready(orderedWays(release, { own, shared }, [])).finally(() => process.umask(umask))
+  rmSync(own, { recursive: true })
+  const { path } = await findNatsServer('', '', [shared])
+  for (const each of [path, shared, dirname(shared)]) t.equal(statSync(each).mode & 0o777, 0o755)
+
+  t.equal((await ready(orderedWays(release, { own, shared: join(path, 'below a file') }, []))).version, '2.15.1')
+  fits(t, messages, [/^Installing/, /^Installing/, /^Other users must run "npx carillon setup"/])
 })
 
 t.test('nats-server setup: no method works → an error with what was tried and what to do', async t => {
