@@ -36,7 +36,7 @@ export async function writeCommonJs(top) {
   const { exports } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'))
   if (exports === undefined) return
   for (const path of readdirSync(out, { recursive: true }))
-    if (path.endsWith('.d.ts') && !withoutTypes.includes(path.split(sep)[0])) cpSync(join(out, path), join(outdir, path))
+    if (isShippedDeclaration(path)) cpSync(join(out, path), join(outdir, path))
   await build({
     ...forNode,
     ...commonJs,
@@ -50,6 +50,12 @@ export async function writeCommonJs(top) {
   })
   writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
   await completeAdapters(join(out, 'api', 'adapters'), join(outdir, 'api', 'adapters'))
+}
+
+/** @param path relative to the build, whose top may also hold the output of someone's own scripts */
+export function isShippedDeclaration(path) {
+  if (!path.includes(sep)) return path === 'index.d.ts'
+  return path.endsWith('.d.ts') && !withoutTypes.includes(path.split(sep)[0])
 }
 
 /** Writes the files that adapters need because `import` and `require` cannot share one. */

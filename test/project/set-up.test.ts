@@ -238,3 +238,9 @@ t.test('node: 22.7, which corrupts text → the scripts and the client refuse it
     t.match(stderr, /Carillon .* 22\.7/)
   }
 })
+
+t.test('CommonJS build: a stray file at the top → its declarations are not shipped', async t => {
+  const { isShippedDeclaration } = await loadScript<{ isShippedDeclaration: (path: string) => boolean }>('commonjs.mjs')
+  const paths = ['index.d.ts', 'try.d.ts', 'api/a.d.ts', 'api/a.js', 'test/a.d.ts']
+  t.strictSame(paths.filter(isShippedDeclaration), ['index.d.ts', 'api/a.d.ts'])
+})
