@@ -8,16 +8,16 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { checkoutName, checkSkips, linkForAll, skippedPercentMax, watchedEntries } from './bare-rules.mjs'
 import { root } from './build.mjs'
 import { attempt, run } from './command.mjs'
 import { signalWithChildren } from './process-tree.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 import { setUp } from './setup.mjs'
 
-const skippedPercentMax = 2
 const usage = `node scripts/bare-machine.mjs [words] [options]
   words    run these test files, as npm test does (default: quick files that depend on programs, rights or paths)
-  --all    run all of npm test, and fail if more than ${skippedPercentMax} % of the tests skip
+  --all    run all of npm test, and fail if more than ${skippedPercentMax.all} % of the tests skip
   --user   run as a user without root`
 
 const sensitiveFiles = Object.entries({
@@ -41,7 +41,6 @@ const containerRights =
   `audit_write chown dac_override fowner fsetid kill mknod net_bind_service net_raw setfcap setgid setpcap setuid
   sys_chroot`.split(/\s+/)
 const notCopied = ['.git', '.build', '.setup', '.tap', 'coverage', 'data', 'node_modules', 'secrets']
-const checkoutName = 'my Glöckchen'
 const nobody = 65_534
 const serveMsMax = 180_000
 const pollMs = 250
@@ -56,13 +55,14 @@ function readOptions() {
   try {
     const flag = { type: 'boolean' }
     const { values, positionals } = parseArgs({ options: { all: flag, user: flag }, allowPositionals: true })
-    return { ...values, words: positionals.length > 0 || values.all ? positionals : sensitiveFiles }
+    if (positionals.length === 0 && !values.all) return { user: values.user, form: 'short', words: sensitiveFiles }
+    return { user: values.user, form: values.all ? 'all' : 'chosen', words: positionals }
   } catch (error) {
     throw new SetUpError(`${error.message}\n\n${usage}`)
   }
 }
 
-async function main({ words, all, user }) {
+async function main({ words, form, user }) {
   const natsServer = await setUp()
   const top = mkdtempSync(join(tmpdir(), 'carillon-bare-'))
   const stop = new AbortController()
@@ -70,11 +70,11 @@ async function main({ words, all, user }) {
   try {
     await furnish(top, natsServer, user)
     const npm = args => startNpm(top, user, args, stop.signal)
-    const before = entriesOutside(top)
+    const before = new Set(watchedEntries(top))
     await checkStart(npm)
-    await checkTests(npm, words, all)
-    const strays = entriesOutside(top).filter(name => !before.includes(name))
-    if (strays.length > 0) throw new SetUpError(`These were written outside the checkout: ${strays.join(', ')}`)
+    await checkTests(npm, words, form)
+    const strays = watchedEntries(top).filter(name => !before.has(name))
+    if (strays.length > 0) throw new SetUpError(`These were written outside the checkout's ignored folders: ${strays.join(', ')}`)
   } finally {
     rmSync(top, { recursive: true, force: true, maxRetries: 5 })
   }
@@ -99,15 +99,12 @@ async function furnish(top, natsServer, isUser) {
 
   // It may lie in a home that another user cannot read.
   copyFileSync(natsServer, join(bin, 'nats-server'))
-  symlinkSync(process.execPath, join(bin, 'node'))
+  const link = isUser && process.getuid() === 0 ? linkForAll : symlinkSync
+  link(process.execPath, join(bin, 'node'))
   for (const name of ['npm', 'npx', ...basicTools]) {
     const folder = process.env.PATH.split(delimiter).find(each => existsSync(join(each, name)))
-    if (folder !== undefined) symlinkSync(join(folder, name), join(bin, name))
+    if (folder !== undefined) link(join(folder, name), join(bin, name))
   }
-}
-
-function entriesOutside(top) {
-  return [...readdirSync(top), ...readdirSync(join(top, 'home'), { recursive: true }).map(name => `~/${name}`)]
 }
 
 /** Prints the output, and collects it too. */
@@ -159,14 +156,10 @@ async function checkStart(npm) {
   }
 }
 
-async function checkTests(npm, words, limitsSkips) {
+async function checkTests(npm, words, form) {
   const tests = npm(['test', '--', ...words])
   const [status] = await tests.ended
   const [, passed, skipped = 0] = /^(\d+) passed, 0 failed(?:, (\d+) skipped)?/m.exec(tests.output) ?? []
   if (status !== 0 || passed === undefined) throw new SetUpError('npm test failed on the bare machine: see its output above.')
-  const percent = (100 * Number(skipped)) / (Number(passed) + Number(skipped))
-  if (limitsSkips && percent > skippedPercentMax)
-    throw new SetUpError(
-      `${percent.toFixed(1)} % of the tests skipped, and ${skippedPercentMax} % may: let more of them use Node alone.`
-    )
+  checkSkips(Number(passed), Number(skipped), form)
 }
