@@ -97,6 +97,7 @@ export class AdminDoor {
   }
 
   async #take(subject: string, message: Msg, heldMs: number): Promise<void> {
+    const begunMs = this.#silences?.clock.now() ?? 0
     const { reply: given, data } = message
     const reply = replySubject(this.#cluster, given)
     if (reply === '') return
@@ -119,7 +120,8 @@ export class AdminDoor {
     try {
       const note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>): void =>
         this.#audit.act({ ...act, door: 'nats', address: null, inbox, identity: this.#identity, user: user ?? null })
-      const payload = await adminReply(this.#admin, name, data, note, access, () => this.#silenceRefusal(heldMs, sent))
+      const lateRefusal = () => this.#silenceRefusal(Math.max(heldMs, this.#silences?.server.longestSince(begunMs) ?? 0), sent)
+      const payload = await adminReply(this.#admin, name, data, note, access, lateRefusal)
       const size = Buffer.byteLength(payload)
       if (size > replyBytesMax) {
         this.#refuse(

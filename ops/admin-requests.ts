@@ -11,7 +11,7 @@ import { effectOf, requests } from './operations.ts'
 import { type Call, valuesOf } from './parameter.ts'
 import { checkMembers, type Members, valid } from '../api/request-members.ts'
 
-/** Asked before a request that would do harm if it were late. @returns undefined if it may begin */
+/** Asked before each step that would do harm if it were late. @returns undefined if it may begin */
 type LateRefusal = () => Fault | undefined
 type Note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void
 
@@ -70,8 +70,9 @@ async function resultOf(
   if (why !== undefined) throw errorOf(fault('forbidden', why))
   const answer = async (): Promise<unknown> => {
     if (checksMembers !== true) checkMembers(body, Object.keys(parameters))
-    if (effectOf(operation, body) === 'changes') valid(lateRefusal?.())
-    const call: Call = { door: 'nats', body, ...caller }
+    // The steps of a restore may be repeated, but only until it has ended.
+    if (effectOf(operation, body) === 'changes' || name.startsWith('restore-')) valid(lateRefusal?.())
+    const call: Call = { door: 'nats', body, isAwaited: () => lateRefusal?.() === undefined, ...caller }
     return await handle(admin, valuesOf(parameters, body, call), call)
   }
   if (audit === 'never' || (audit !== 'always' && effectOf(operation, body) === 'reads')) return answer()

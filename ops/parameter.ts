@@ -13,7 +13,10 @@ export interface Call {
   readonly body: Members
   /** Whether the result may have bytes: see `framedReply`. */
   readonly takesFrames?: boolean
-  /** For long work over HTTP: whether the caller is still connected. Each call keeps the connection from timing out. */
+  /**
+   * For long work: false once the caller has hung up, or a silence has outlasted its timeout. Over HTTP, each call keeps
+   * the connection from timing out.
+   */
   readonly isAwaited?: () => boolean
 }
 

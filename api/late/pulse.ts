@@ -71,6 +71,11 @@ export class Pulse {
     return ms >= limits.lateMarginMs && this.#identity === this.#pinged.identity?.() ? ms : 0
   }
 
+  /** The silence that work may have waited out, if it began at that time. */
+  longestSince(begunMs: number): number {
+    return Math.max(this.silentMs(this.#clock.now()), this.latest.endMs > begunMs ? this.latest.heldMs : 0)
+  }
+
   /** A request has come through. @returns how long it may have been held up */
   passed(nowMs: number): number {
     this.#requestMs = nowMs

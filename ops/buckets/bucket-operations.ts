@@ -134,9 +134,9 @@ export const bucketOperations = {
     right: 'operator',
     effect: 'changes',
     parameters: { bucket: bucketName, properties: changedProperties, ignore_room: ignoreRoom },
-    handle: async (admin, { bucket, properties, ignore_room }) => ({
+    handle: async (admin, { bucket, properties, ignore_room }, { isAwaited }) => ({
       bucket,
-      ...(await admin.buckets.set(bucket, properties, ignore_room))
+      ...(await admin.buckets.set(bucket, properties, ignore_room, isAwaited))
     }),
     routes: [
       route({
@@ -145,9 +145,9 @@ export const bucketOperations = {
         body: { schema: object(changeSchemas), read: propertiesIn },
         reply: json('All properties after the change', { ...propertySchemas, resizing }),
         errors: [400, 507],
-        handle: async (admin, { bucket, properties, ignore_room }) => ({
+        handle: async (admin, { bucket, properties, ignore_room }, { isAwaited }) => ({
           bucket,
-          ...(await admin.buckets.set(bucket, withoutName(properties, bucket), ignore_room))
+          ...(await admin.buckets.set(bucket, withoutName(properties, bucket), ignore_room, isAwaited))
         })
       })
     ]
@@ -158,7 +158,10 @@ export const bucketOperations = {
     right: 'operator',
     effect: 'changes',
     parameters: { bucket: bucketName, ignore_room: ignoreRoom },
-    handle: async (admin, { bucket, ignore_room }) => ({ bucket, ...(await admin.buckets.reset(bucket, ignore_room)) }),
+    handle: async (admin, { bucket, ignore_room }, { isAwaited }) => ({
+      bucket,
+      ...(await admin.buckets.reset(bucket, ignore_room, isAwaited))
+    }),
     routes: [
       route({
         route: 'DELETE /api/v1/buckets/:bucket',
@@ -171,7 +174,7 @@ export const bucketOperations = {
         reply: { status: 204, description: 'The bucket has no properties of its own any more' },
         errors: [400, 503, 507],
         handle(admin, { bucket, drop, ignore_room }, { sender, isAwaited }) {
-          if (!drop) return admin.buckets.reset(bucket, ignore_room)
+          if (!drop) return admin.buckets.reset(bucket, ignore_room, isAwaited)
           const why = needRefusal(sender, 'drop', { bucket, prefix: '' })
           if (why !== undefined) throw errorOf(fault('forbidden', why))
           return admin.clears.run({ bucket, prefix: 'drop', cursor: undefined, isAwaited })
@@ -185,7 +188,7 @@ export const bucketOperations = {
     right: 'drop',
     effect: effectOfSteps,
     parameters: { bucket: bucketName, cursor: stepCursor },
-    handle: (admin, { bucket, cursor }) => admin.clears.run({ bucket, prefix: 'drop', cursor })
+    handle: (admin, { bucket, cursor }, { isAwaited }) => admin.clears.run({ bucket, prefix: 'drop', cursor, isAwaited })
   }),
   clear: operation({
     summary: 'Delete all keys with a prefix',
@@ -194,7 +197,8 @@ export const bucketOperations = {
     effect: effectOfSteps,
     audit: 'never',
     parameters: { bucket: bucketName, prefix: parameter.text(), prefix_base64: parameter.text(), cursor: stepCursor },
-    handle: (admin, { bucket, cursor }, { body }) => admin.clears.run({ bucket, prefix: prefixIn(body), cursor }),
+    handle: (admin, { bucket, cursor }, { body, isAwaited }) =>
+      admin.clears.run({ bucket, prefix: prefixIn(body), cursor, isAwaited }),
     routes: [
       route({
         route: 'DELETE /api/v1/buckets/:bucket/keys',

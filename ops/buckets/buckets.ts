@@ -106,7 +106,7 @@ export class BucketAdmin {
    * @param input raw user input
    * @returns all properties after the change
    */
-  async set(bucket: string, input: unknown, ignoresRoom = false): Promise<BucketShown> {
+  async set(bucket: string, input: unknown, ignoresRoom = false, isAwaited?: () => boolean): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
     const begunMs = this.#core.now()
     const { table, defaults, view } = await this.#describe()
@@ -137,7 +137,7 @@ export class BucketAdmin {
     if (all.n !== before.n) await this.#checkResize(bucket, all.n, ignoresRoom)
     const becomesConsistent = properties.type === 'consistent' && before.type !== 'consistent'
     const home = becomesConsistent ? { home: view.hosts[0]!.dc } : {}
-    this.#checkInTime(begunMs)
+    this.#checkInTime(begunMs, isAwaited)
     await this.#change({
       kind: 'set-bucket',
       bucket,
@@ -266,7 +266,7 @@ export class BucketAdmin {
    * Resets all properties of a bucket to the cluster's defaults, and returns the defaults. The bucket keeps its values.
    * Idempotent.
    */
-  async reset(bucket: string, ignoresRoom = false): Promise<BucketShown> {
+  async reset(bucket: string, ignoresRoom = false, isAwaited?: () => boolean): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
     const begunMs = this.#core.now()
     const { table, defaults, view } = await this.#describe()
@@ -275,7 +275,7 @@ export class BucketAdmin {
     if (misfit !== undefined) throw errorOf(misfit)
     if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
     if (before.n !== defaults.n) await this.#checkResize(bucket, defaults.n, ignoresRoom)
-    this.#checkInTime(begunMs)
+    this.#checkInTime(begunMs, isAwaited)
     await this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
     return this.#shownAfter(bucket, view)
   }
@@ -294,11 +294,11 @@ export class BucketAdmin {
   }
 
   /** If this host stood still during the checks, the caller may have made the change elsewhere, and further ones since. */
-  #checkInTime(begunMs: number): void {
-    const limit = limits.adminStepMsMax
-    if (this.#core.now() - begunMs < limit) return
+  #checkInTime(begunMs: number, isAwaited: (() => boolean) | undefined): void {
+    const tookMs = Math.round(this.#core.now() - begunMs)
+    if (tookMs < limits.lateMarginMs || (tookMs < limits.adminStepMsMax && isAwaited?.() !== false)) return
     throw errorOf(
-      fault('timeout', `the checks before the change took over ${limit} ms: try again`, { limit, outcome: 'refused' })
+      fault('timeout', `the checks before the change took ${tookMs} ms, which is too long: try again`, { outcome: 'refused' })
     )
   }
 

@@ -35,7 +35,9 @@ const furtherStepsMs = 100
 const cursorCharactersMax = 64 * 1024
 /** The cursor of a drop that has only pointers left: the bucket, its deleted keys, and the cursor of the pointers' listing. */
 const pointersCursor = /^([\w-]+)\.(\d{1,15})\.(.+)$/
-const abandoned = fault('unavailable', 'the connection was closed, so keys may be left: try again', { outcome: 'indeterminate' })
+const abandoned = fault('unavailable', 'the connection was closed or the host stood still, so keys may be left: try again', {
+  outcome: 'indeterminate'
+})
 
 /** Deletes keys by their prefix, and drops buckets. */
 export class ClearAdmin {

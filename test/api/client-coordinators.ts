@@ -81,7 +81,7 @@ export class Coordinators {
         if (reply !== undefined) this.reply(host, request.replyTo, reply)
       },
       delivered: () => {
-        this.batches.push(batch)
+        if (batch > 0) this.batches.push(batch)
         batch = 0
         bus.flush()
       },

@@ -70,7 +70,8 @@ t.test(
     const calls = [...times(40, () => bucket.get(key)), ...times(40, () => bucket.apply(key, { increment: 1 }))]
     await run(Promise.all([...calls, bucket.delete(byHash.get(hashOf(key))!)]))
     const arrivals = new Set(cluster.requests.map(({ request, nowMs }) => `${request.kind} at ${nowMs}`))
-    t.same([...arrivals].sort(), ['delete at 1', 'get at 1', 'put at 3'])
+    // The first write to a host takes 2 ms more, in which they compare their clocks.
+    t.same([...arrivals].sort(), ['delete at 3', 'get at 1', 'put at 5'])
   }
 )
 

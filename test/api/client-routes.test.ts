@@ -99,7 +99,7 @@ t.test(
     const cluster = new Coordinators(hosts, (request, at) => (at.startsWith(`${owners[0]}.`) ? undefined : acceptAll(request)), 5)
     const core = cluster.core({ view })
     const first = rejection(core.put(putOf(key, { mode: 'create' }), {}, 300))
-    cluster.clock.advance(6)
+    cluster.clock.advance(16)
     t.equal(cluster.requests.length, 1)
     cluster.kill(owners[0]!)
     const second = core.put(putOf(key, { mode: 'create' }), {}, 300)

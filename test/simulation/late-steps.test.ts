@@ -1,11 +1,12 @@
 import t from 'tap'
 import { clearPasses } from '../../actors/repair/erasure/clearer-protocol.ts'
 import { errorOf } from '../../api/client/errors.ts'
+import { fullAccess } from '../../model/access/access.ts'
 import { keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { fault } from '../../model/fault.ts'
 import { Admin } from '../../ops/admin.ts'
-import { adminAnswer } from '../../ops/admin-requests.ts'
+import { adminAnswer, adminReply } from '../../ops/admin-requests.ts'
 import { type Administered, CutRequests } from '../../ops/backup/cut-requests.ts'
 import { RestoreRun } from '../../ops/backup/restore-run.ts'
 import { progressOf } from '../../ops/buckets/clears.ts'
@@ -45,6 +46,7 @@ function adminAt(site: Site, host: string) {
   const core = new FreezingCore({ bus, clock: site.cluster.clock.host(name), random: () => 0.5, view: site.operator.core.view! })
   const admin = new Admin({ core, host })
   return {
+    admin,
     ask: async (operation: string, request: object) =>
       JSON.parse(await adminAnswer(admin, operation, Buffer.from(JSON.stringify(request)))) as Record<string, unknown>,
     freezeAt: (kind: string) => new Promise<() => void>(onFrozen => (stop = { kind, onFrozen }))
@@ -122,5 +124,32 @@ t.test('properties: a host freezes for long during its checks → it refuses a c
     thaw()
     await rejectsWith(t, operator.during(late), { code: 'timeout', outcome: 'refused' })
   }
+  fits(t, (await site.buckets())['tags'], { ttl: 50 })
+})
+
+t.test('I59: a silence outlasts the timeout of an admin request that has begun → it takes no further step', async t => {
+  const site = new Site(3, 4, 1)
+  const { operator } = site
+  await operator.setBucket('tags', { ttl: 50 })
+  const frozen = adminAt(site, 'h1')
+  let isLate = false
+  const lateRefusal = () => (isLate ? fault('overloaded', 'late') : undefined)
+  const ask = (name: string, request: object) =>
+    adminReply(frozen.admin, name, Buffer.from(JSON.stringify(request)), () => {}, fullAccess, lateRefusal)
+  for (const [name, request] of Object.entries({
+    'bucket-set': { properties: { ttl: 9 } },
+    'bucket-remove': {},
+    'bucket-drop': {}
+  })) {
+    isLate = false
+    const freezing = frozen.freezeAt('describe-cluster')
+    const late = ask(name, { bucket: 'tags', ...request })
+    const thaw = await operator.during(freezing)
+    site.cluster.clock.advance(3_000)
+    isLate = true
+    thaw()
+    await rejectsWith(t, operator.during(late), { message: /too long|stood still/ })
+  }
+  await rejectsWith(t, ask('restore-open', {}), { code: 'overloaded' })
   fits(t, (await site.buckets())['tags'], { ttl: 50 })
 })
