@@ -14,7 +14,7 @@ import { heldIn } from '../../model/consistent/held.ts'
 import { type Key, keyText } from '../../model/key.ts'
 import { assignmentOf, mutationOf, mutationType } from '../../model/mergeable/mutation.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { isDeflated, type TypedValue } from '../../model/versions/value-coding.ts'
+import { isDeflated, plainVersion, type TypedValue } from '../../model/versions/value-coding.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 
 type Request = StoreRequest | EraseRequest | ClearRequest
@@ -132,8 +132,10 @@ export class DeadlineWatch {
   #voted(coordinator: Address, { key, siblings }: Vote, atMs: number): void {
     if (siblings === this.#lastProposal) return
     this.#lastProposal = siblings
-    const { value } = heldIn(decodeSiblings(siblings))
-    if (value === undefined) return
+    const stored = heldIn(decodeSiblings(siblings)).value
+    if (stored === undefined) return
+    // Replicas may hold one value in different forms.
+    const value = plainVersion(stored)
     const content = `${key} ${Buffer.from(value.value).toString('latin1')}`
     const stamped = `${content} ${value.modifiedMs} ${value.expiresMs}`
     if (this.#proposed.has(stamped)) return
