@@ -50,7 +50,10 @@ export interface Envelope {
    * unless a release before 0.9.0 has sent it.
    */
   readonly ageMs?: number | undefined
-  /** When `budgetMs` or `ageMs` was worked out, on this thread's monotonic clock; default: now. The thread may have frozen since. */
+  /**
+   * When `budgetMs` or `ageMs` was worked out, on this thread's monotonic clock, since the thread may have frozen afterwards.
+   * Default: when the message leaves, or is delivered.
+   */
   readonly atMs?: number | undefined
 }
 

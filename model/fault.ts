@@ -24,6 +24,8 @@ export interface FaultFigures {
    * this.
    */
   readonly takesVotes?: boolean
+  /** Set if a write was refused only for its age, so that a sender with time left can retry at once. */
+  readonly isLate?: boolean
 }
 
 export interface Fault extends FaultFigures {

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import type { RingView } from '../../actors/ring/ring-view.ts'
+import { dataThreadOf, type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import { onClosed } from '../../bus/nats/borrowed-connection.ts'
-import type { ThreadAddress } from '../../bus/bus.ts'
+import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { DirectOptions } from '../../bus/links/direct-links.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
@@ -29,6 +29,8 @@ const loadSpans = lazily(() => import('./requests/client-spans.ts'), 'fewModules
 
 const ringTimeoutMs = 1_000
 const retryPauseMs = 100
+/** Further threads ask for the client's clock at its first write. */
+const greetedThreadsMax = 256
 
 /**
  * Connects to a cluster. Resolves once a server has answered and the ring is known; afterwards the client reconnects by itself.
@@ -202,7 +204,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   // If no host answers yet, the source repeats the request by itself.
   await Promise.race([source.refresh().catch(() => checkRing(connection, settings, place)), core.ready()])
   await core.ready()
-  await checkAccess(connection, settings, view!, core)
+  if (await checkAccess(connection, settings, view!, core)) await bus.greet(threadsToGreet(view!))
   const unfollow = settings.connection && onClosed(settings.connection, () => void store.close())
   const ports: StorePorts = {
     core,
@@ -236,17 +238,25 @@ async function checkRing({ current }: ClusterConnection, settings: ClientSetting
   if (missing !== undefined) throw errorOf(missing)
 }
 
+function threadsToGreet({ hosts }: RingView): ThreadAddress[] {
+  const threadsOf = (host: HostView) =>
+    Array.from({ length: host.threads }, (_, at) => threadAddressOf(host.name, dataThreadOf(host, at)))
+  return hosts.filter(isReachable).flatMap(threadsOf).slice(0, greetedThreadsMax)
+}
+
+/** @returns whether the client may send requests for data */
 async function checkAccess(
   { current }: ClusterConnection,
   settings: ClientSettings,
   view: RingView,
   core: StoreCore
-): Promise<void> {
+): Promise<boolean> {
   const missing = current && (await missingAccess(current, settings, view))
-  if (missing === undefined) return
+  if (missing === undefined) return true
   // Programs that only watch or administer have always connected without the permission for data.
   if (missing.isDenied && !isOnOwnNats(settings)) core.refuse(missing.fault)
   else throw errorOf(missing.fault)
+  return false
 }
 
 /** @returns undefined if all requests go through NATS, whose logins and inboxes the data threads do not know */

@@ -51,7 +51,7 @@ function end(why: Fault | undefined, done: (error?: Error) => void): void {
 
 function heldMsOf({ clock, thread }: Silences): number {
   const nowMs = clock.now()
-  return thread.passed(nowMs) || (nowMs - thread.latest.endMs < backlogMsMax ? thread.latest.heldMs : 0)
+  return Math.max(thread.passed(nowMs), thread.longestSince(nowMs - backlogMsMax))
 }
 
 function takeDeadline(request: HttpRequest, door: KeyDoor): Fault | undefined {

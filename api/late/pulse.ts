@@ -11,6 +11,8 @@ const busyMs = 2_000
  * timed, so a thread that reads a long backlog stays careful for longer.
  */
 const pingsAfter = 3
+/** Most silences that are remembered. */
+const endedMax = 32
 
 /** Something that requests pass through, and that may stand still. */
 export interface Pinged {
@@ -34,8 +36,8 @@ export class Pulse {
   #identity: string | undefined
   #timer: Cancellable | undefined
   #onCalm: (() => void) | undefined
-  /** `heldMs` at the end of the latest silence, and when that was. */
-  latest = { heldMs: 0, endMs: Number.NEGATIVE_INFINITY }
+  /** Silences that have ended, oldest first. Each is longer than all later ones. */
+  #ended: { readonly ms: number; readonly endMs: number }[] = []
 
   constructor(clock: Clock, pinged: Pinged) {
     this.#clock = clock
@@ -73,7 +75,7 @@ export class Pulse {
 
   /** The silence that work may have waited out, if it began at that time. */
   longestSince(begunMs: number): number {
-    return Math.max(this.silentMs(this.#clock.now()), this.latest.endMs > begunMs ? this.latest.heldMs : 0)
+    return Math.max(this.silentMs(this.#clock.now()), this.#ended.find(({ endMs }) => endMs > begunMs)?.ms ?? 0)
   }
 
   /** A request has come through. @returns how long it may have been held up */
@@ -89,7 +91,7 @@ export class Pulse {
     if (ms === 0) return
     this.#silencesMs[0] = Math.max(this.#silencesMs[0]!, ms)
     this.#heldMs = Math.max(this.#heldMs, ms)
-    this.latest = { heldMs: this.#heldMs, endMs: nowMs }
+    this.#ended = [...this.#ended.filter(each => each.ms > ms), { ms, endMs: nowMs }].slice(-endedMax)
   }
 
   readonly #ping = (): void => void this.#pinged.ping().then(this.#answered, this.#failed)

@@ -35,6 +35,9 @@ import { provenCaller } from './group-caller.ts'
 import { keysRefusal, refusalOf } from './request-keys.ts'
 import type { UndatedWrites } from '../late/undated-writes.ts'
 
+/** A write that has used more of its budget counts as late. It might end in doubt, whereas its client can retry a refusal. */
+const ageShareMax = 7 / 8
+
 type ClientRequest = StoreRequest | PeekRequest | PeekListRequest | HostCheck
 type Timing = Pick<Envelope, 'budgetMs' | 'traceparent' | 'atMs' | 'ageMs'>
 
@@ -171,7 +174,7 @@ export class ClientDoor implements Receiver {
       traceparent: traceparent === undefined || parseTraceparent(traceparent) === undefined ? undefined : traceparent,
       message: request,
       atMs,
-      ageMs
+      ageMs: ageMs !== undefined && ageMs > budgetMs * ageShareMax ? Math.max(ageMs, budgetMs) : ageMs
     })
   }
 

@@ -100,10 +100,10 @@ export class CreditLedger {
     return account
   }
 
-  /** Closes all accounts. Later accounts get new ids, so the other sides notice that the counts have restarted. */
+  /** Closes the accounts for which no message waits. Later ones get new ids, so the other sides notice the new counts. */
   clear(): void {
-    this.#accounts.clear()
-    this.#owing = []
+    for (const [thread, { clock }] of this.#accounts) if (!clock.isAwaited) this.#accounts.delete(thread)
+    this.#owing = this.#owing.filter(({ clock }) => clock.isAwaited)
   }
 
   /** A frame without a note has arrived: its sender keeps no account, or has stopped keeping one. */

@@ -10,7 +10,7 @@ import { SpareWriters } from '../encoding/spare-writers.ts'
 import { isAddress } from '../subjects/subject.ts'
 import { inexactShare } from './peer-clock.ts'
 
-/** Stands for the time of a message that is not perishable, or of a batch that has none. */
+/** Stands for the time of a message or batch that is dated only as it leaves. */
 const timeless = Number.POSITIVE_INFINITY
 
 /** An encoded message that waits for credit. */
@@ -168,7 +168,7 @@ export class Outbox {
   add(envelope: Envelope): boolean {
     const destination = this.#byAddress.get(envelope.to.address) ?? this.#addAddress(envelope.to.address)
     const isData = envelope.lane === 'data'
-    const atMs = needsAge(envelope, this.#codec) ? (envelope.atMs ?? this.#now()) : timeless
+    const atMs = envelope.atMs !== undefined && needsAge(envelope, this.#codec) ? envelope.atMs : timeless
     if (isData && (destination.held !== undefined || !this.#hasCredit(destination)))
       return this.#hold(destination, envelope, atMs)
     this.#date(destination, atMs, envelope.budgetMs)
@@ -216,6 +216,13 @@ export class Outbox {
       if (this.ledger.isOwed(account)) this.#sendNow(this.#byThread.get(account.thread) ?? this.#addThread(account.thread), false)
     }
     if (this.#short.length > 0) this.flush()
+  }
+
+  /** Asks a thread for its clock. @returns a function that tells whether it has answered */
+  greet(thread: ThreadAddress): () => boolean {
+    const destination = this.#byThread.get(thread) ?? this.#addThread(thread)
+    this.#sendNow(destination, true)
+    return () => destination.account?.isMutual === true
   }
 
   /** Whether `flush` has nothing to emit. */

@@ -12,8 +12,8 @@ import { driftShare } from '../../model/membership/clock-offset.ts'
  */
 export const inexactShare = 1 / 16
 
-/** How long after an answer a further round trip would tell nothing new, such as on a distant link. */
-const answerHoldsMs = 5_000
+/** Until a round trip has been measured, a greater error is put down to drift or a pause. */
+const roundTripMsAssumed = 250
 
 const unknown = Number.NEGATIVE_INFINITY
 
@@ -24,7 +24,10 @@ export class PeerClock {
   /** The least by which this clock leads the other, as the last frame has reported it. */
   #ownLeadMs = unknown
   #heardMs = 0
-  #answeredMs = unknown
+  /** The error that asking again would leave: the least since the last answer. */
+  #roundTripMs = roundTripMsAssumed
+  /** Whether messages wait for the other side's answer. */
+  isAwaited = false
 
   /** What to report in a frame; -Infinity if nothing was heard yet. */
   leadAt(nowMs: number): number {
@@ -39,7 +42,11 @@ export class PeerClock {
     this.#theirLeadMs = knownMs + ownLeadMs > 0 ? theirMs - nowMs : Math.max(knownMs, theirMs - nowMs)
     this.#ownLeadMs = ownLeadMs
     this.#heardMs = nowMs
-    if (isAnswer) this.#answeredMs = nowMs
+    if (ownLeadMs !== unknown && (isAnswer || this.#errorMs < this.#roundTripMs)) this.#roundTripMs = this.#errorMs
+  }
+
+  get #errorMs(): number {
+    return Math.max(0, -(this.#theirLeadMs + this.#ownLeadMs))
   }
 
   /**
@@ -47,8 +54,7 @@ export class PeerClock {
    * @returns undefined if it takes a round trip to know that well enough for this budget
    */
   ageOf(theirMs: number, budgetMs: number): number | undefined {
-    const errorMs = -(this.#theirLeadMs + this.#ownLeadMs)
-    const isExact = errorMs <= budgetMs * inexactShare || this.#heardMs - this.#answeredMs <= answerHoldsMs
-    return isExact && this.#ownLeadMs !== unknown ? Math.max(0, this.#heardMs - theirMs - this.#ownLeadMs) : undefined
+    const isExact = this.#errorMs <= this.#roundTripMs + budgetMs * inexactShare
+    return isExact ? Math.max(0, this.#heardMs - theirMs - this.#ownLeadMs) : undefined
   }
 }

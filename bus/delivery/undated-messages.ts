@@ -49,6 +49,7 @@ export class UndatedMessages {
     if (queue === undefined)
       this.#queues.set(clock, (queue = { caller, sinceMs: nowMs, messages: [], frame: undefined, bytes: 0 }))
     const bytes = queue.frame === frame ? 0 : frame.length
+    clock.isAwaited = true
     queue.frame = frame
     queue.bytes += bytes
     queue.messages.push({ envelope, theirMs })
@@ -76,6 +77,7 @@ export class UndatedMessages {
 
   #remove(clock: PeerClock, { bytes, messages }: Queue): void {
     this.#queues.delete(clock)
+    clock.isAwaited = false
     this.#bytes -= bytes
     this.#count -= messages.length
   }

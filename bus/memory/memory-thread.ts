@@ -103,7 +103,9 @@ export class MemoryBus implements Bus {
     const isPerishable = needsAge(given, this.#end.codec)
     const envelope = isPerishable ? { ...given, atMs: this.#end.now() } : given
     if (this.#open && this.#end.intercepts(this.thread, envelope)) return true
-    const taken = this.#open && (this.#outbox?.add(isPerishable ? { ...given, atMs: undefined } : given) ?? this.#queue(envelope))
+    const outbox = this.#outbox
+    const taken =
+      this.#open && (outbox?.add(isPerishable ? { ...given, atMs: outbox.ledger.now() } : given) ?? this.#queue(envelope))
     if (!taken) this.#refused++
     return taken
   }

@@ -16,7 +16,7 @@ import type { Credentials } from '../server/nats-config.ts'
 import { forEndpoints, type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
-import { performance, queueMicrotask } from '../real-time.ts'
+import { performance, queueMicrotask, wait } from '../real-time.ts'
 import { replyOf, type Route, Routes } from './routes.ts'
 import {
   clientHost,
@@ -32,6 +32,9 @@ import {
 import { isUserInbox, senderOf, userLinkSubject } from '../subjects/user-subject.ts'
 
 const closeMsMax = 2_000
+/** How long `greet` waits for threads that are frozen or far away, and how often it looks. */
+const greetMsMax = 100
+const greetPollMs = 2
 const locateMsMax = 1_000
 
 export interface NatsBusOptions extends NatsLogin {
@@ -232,6 +235,14 @@ export class NatsBus implements Bus {
     await this.#homeConnection.ready()
   }
 
+  /** Learns the clocks of these threads while the program is idle, so that its first writes need no round trip for that. */
+  async greet(threads: readonly ThreadAddress[]): Promise<void> {
+    if (!this.connected) return
+    const answers = threads.map(thread => this.#outbox.greet(thread))
+    const untilMs = performance.now() + greetMsMax
+    while (!answers.every(hasAnswered => hasAnswered()) && performance.now() < untilMs) await wait(greetPollMs)
+  }
+
   /**
    * Also receives messages at an endpoint, and announces its address.
    * @param address the address to announce
@@ -314,7 +325,8 @@ export class NatsBus implements Bus {
   /** @returns whether a connection accepted the frame */
   #publish(to: ThreadAddress, route: Route, frame: Writer, messages: number): boolean {
     const { subject, slot } = route
-    const link = slot === undefined ? undefined : this.#links?.linkFor(slot, this.#nowMs)
+    // A note alone is not worth opening a link.
+    const link = slot === undefined || messages === 0 ? slot?.link : this.#links?.linkFor(slot, this.#nowMs)
     try {
       const isFull = link !== undefined && link.unread >= limits.linkPendingBytesMax
       const via = link === undefined || isFull ? this.#home : link

@@ -53,6 +53,38 @@ for (const isProgram of [true, false])
     }
   )
 
+t.test('blocked program: a write is refused only for its age → it is sent again without the pause for overload', async t => {
+  const late = { kind: 'refused', fault: fault('overloaded', 'late', { outcome: 'refused', isLate: true }), epoch: view.epoch }
+  let attempts = 0
+  const { cluster, put } = blockable(request => (attempts++ === 0 ? late : acceptAll(request)), true)
+  fits(t, await cluster.settle(put()), { kind: 'written' })
+  t.ok(cluster.clock.now() < 10, `${cluster.clock.now()} ms`)
+})
+
+t.test('I59: a program works on before its write leaves → the call waits for as long as a host may begin it', async t => {
+  const { cluster, block, put } = blockable(() => undefined, true)
+  const failed = rejection(put())
+  block(90)
+  fits(t, await cluster.settle(failed), { code: 'timeout' })
+  t.ok(cluster.clock.now() >= 500, `${cluster.clock.now()} ms after it left`)
+})
+
+t.test('hedged get: a second refusal comes while it backs off → it keeps its pause', async t => {
+  const cluster = new Coordinators(['a', 'b', 'c'], () => undefined)
+  const read = cluster.core({ view, waitsForRoom: true }).get(keyOfText('b', 'k'), noOptions, 5_000)
+  cluster.clock.advance(600)
+  for (const [index, code] of (['overloaded', 'unavailable'] as const).entries()) {
+    const { at, request } = cluster.requests[index]!
+    const refusal = { kind: 'refused', fault: fault(code, 'no', { outcome: 'refused' }), epoch: view.epoch }
+    cluster.reply(at, request.replyTo, refusal)
+    cluster.flush()
+    cluster.clock.advance(10)
+  }
+  t.equal(cluster.requests.length, 2)
+  cluster.answer = acceptAll
+  fits(t, await cluster.settle(read), { kind: 'got' })
+})
+
 t.test('blocked program: again and again, and the hosts are silent → a write still times out', async t => {
   const { block, put } = blockable(() => undefined)
   const failed = rejection(put())

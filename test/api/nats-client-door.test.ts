@@ -168,6 +168,19 @@ t.test('client door: put, get and delete from a client that knows the ring → a
   await core.close()
 })
 
+t.test('client door: a write has used nearly all its time on the way → it counts as late', async t => {
+  const ages: unknown[] = []
+  const bus = new MemoryNetwork({ schedule() {}, random: () => 0.5 }).bus(threadAddressOf('a', 'data-0'))
+  const terms = { coordinator: 'coordinator', pairBytesMax: 10_240, limits: limitsOf({}), now: () => 0 }
+  const door = new ClientDoor({ bus, log: silentLog, metrics: silentMetrics, ...terms })
+  door.open({ deliver: ({ ageMs }) => void ages.push(ageMs), delivered() {} })
+  const message = { ...get, kind: 'delete', ifMatch: '', replyTo: refTo('client.x.store' as Address) }
+  const to = refTo(addressOf(bus.thread, 'coordinator'))
+  for (const ageMs of [1_700, 1_900, 5_000])
+    door.deliver({ to, lane: 'data', budgetMs: 2_000, traceparent: undefined, message, ageMs })
+  t.strictSame(ages, [1_700, 2_000, 5_000])
+})
+
 t.test('I26: messages to other actors, of other kinds, or with a foreign reply address → reach no actor', async t => {
   const { send, settled, delivered, client, answers } = await rigFor(t)
   client.listen(recorder(answers))

@@ -55,6 +55,20 @@ await t.test('silence: the thread stands still past the timeout → refusals for
   t.strictSame([metrics.snapshot().find(({ name }) => name === 'writes_held_up_total')?.series[0]?.value, seen.warnings], [4, 1])
 })
 
+await t.test('silence: a short one follows a long one → work that began before both is told of the long one', async t => {
+  const { clock, thread, freeze, silences } = rig()
+  const begunMs = []
+  for (const ms of [10_500, 1_500]) {
+    begunMs.push(clock.now())
+    await freeze(thread, ms)
+    await clock.advanceAsync(1_000)
+  }
+  t.strictSame(
+    [...begunMs, clock.now()].map(ms => Math.floor(silences.thread.longestSince(ms) / 1_000)),
+    [10, 1, 0]
+  )
+})
+
 await t.test('silence: the server stands still → only what came through it is refused', async t => {
   const { server, freeze, refuses } = rig()
   await freeze(server, 2_500)

@@ -143,8 +143,29 @@ t.test('ages: a round trip of 400 ms → only the first message waits for one', 
   const travel = (from: End, to: End): number[] => (pass(200), to.read(from))
   a.add(b)
   t.strictSame([travel(a, b), travel(b, a), travel(a, b)], [[], [], [800]])
+  pass(6_000)
   a.add(b)
   t.strictSame(travel(a, b), [400])
+})
+
+t.test('ages: a sender has greeted, and dates a message only as it leaves → it arrives at once, as new', async t => {
+  const { a, b, pass } = strangers()
+  const hasAnswered = a.outbox.greet(b.thread)
+  t.notOk(hasAnswered())
+  exchange(a, b)
+  t.ok(hasAnswered())
+  const to = refTo(addressOf(b.thread, 'x'))
+  a.outbox.add({ to, lane: 'data', budgetMs, traceparent: undefined, message: numberedMessage(0, 0, 1) })
+  pass(3_000)
+  t.strictSame(b.read(a), [0])
+})
+
+t.test('ages: the receiver forgets its many senders while a message waits for its age → it still arrives', async t => {
+  const { a, b } = strangers()
+  a.add(b)
+  b.read(a)
+  b.outbox.ledger.clear()
+  t.strictSame(exchange(a, b), [[], [0]])
 })
 
 t.test(

@@ -7,7 +7,7 @@ const burstGapMs = 10_000
 
 /** Every release retries after this code, which helps if the write was younger than it seemed. */
 const tooLate = Object.freeze(
-  fault('overloaded', 'the write was held up for its whole timeout, so it was not begun: try again', { outcome: 'refused' })
+  fault('overloaded', 'the write was held up for too long, so it was not begun: try again', { outcome: 'refused', isLate: true })
 )
 
 /** Refuses writes whose caller has stopped waiting. They would replace what was written since. */

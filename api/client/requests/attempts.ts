@@ -32,6 +32,7 @@ import {
   goneMs,
   HedgeDelay,
   hedgesMax,
+  heldUp,
   hostFailed,
   isLost,
   nextLookMs,
@@ -134,6 +135,8 @@ export class Attempts {
   /** Number of the next flush. */
   #flush = 1
   #isFlushDue = false
+  /** The program's writes that leave with it. */
+  readonly #unflushed: Request[] = []
   /** When the connection was last lost, along with the answers on their way. */
   #cutMs = Number.NEGATIVE_INFINITY
   /** When the ring was last asked for, and how long to wait before asking again. */
@@ -214,6 +217,8 @@ export class Attempts {
       else if (message.kind === 'refused' || message.kind === undeliveredKind) this.#directReads?.listLost(correlation)
       return false
     }
+    // Another coordinator of a hedged get has failed too. The next attempt is already planned.
+    if (request.isUnsent && (message.kind === 'refused' || message.kind === undeliveredKind)) return true
     const nowMs = this.#clock.now()
     request.coordinator?.answered()
     if (message.kind === 'refused') this.#refused(request, message as Refused, nowMs)
@@ -436,7 +441,9 @@ export class Attempts {
       this.figures.timeouts += 1
       return this.#fail(request, withoutEffect(request, 'timeout', `it could not begin within ${timeoutMs} ms`))
     }
-    if (!this.#bus.send({ to, lane: 'data', budgetMs, traceparent, message, atMs: nowMs })) {
+    // A program may work for long before its turn ends, so the budgets of its writes count from the flush.
+    const isOfProgram = this.#options.waitsForRoom === true
+    if (!this.#bus.send({ to, lane: 'data', budgetMs, traceparent, message, atMs: isOfProgram ? undefined : nowMs })) {
       if (!this.#bus.connected && this.#options.awaitsResume === true) return this.#awaitResume(request)
       if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
       const error = notTaken(request)
@@ -449,6 +456,8 @@ export class Attempts {
     // It may have to wait for credit, and leave with a later flush.
     request.flush = this.#bus.isShort === true ? 0 : this.#flush
     request.sentMs = nowMs
+    request.budgetMs = budgetMs
+    if (isOfProgram && request.isWrite) this.#unflushed.push(request)
     request.coordinator?.leaves(this.#flush)
     request.coordinator?.asked(nowMs)
     this.flushSoon()
@@ -504,7 +513,7 @@ export class Attempts {
       typeof why === 'string'
         ? withoutEffect(request, cause.code, this.#withFailure(`${why}: tried ${retries + request.backOffs + 1} times`))
         : errorOf(why)
-    const code = typeof why === 'string' ? cause.code : why.code
+    const code = typeof why === 'string' || cause === heldUp ? cause.code : why.code
     if (code === 'overloaded' && window !== undefined)
       return this.#backOff(request, window, typeof why === 'string' ? error().fault : why, nowMs)
     if (code === 'rate_limited') this.#stepAside(request)
@@ -669,5 +678,10 @@ export class Attempts {
   #flushNow(): void {
     this.#directReads?.sendLists(this.#flush + 1)
     this.#bus.flush(this.#flush++)
+    if (this.#unflushed.length === 0) return
+    // A call must not time out while a host may still begin it.
+    const nowMs = this.#clock.now()
+    for (const request of this.#unflushed) request.deadlineMs = Math.max(request.deadlineMs, nowMs + request.budgetMs)
+    this.#unflushed.length = 0
   }
 }

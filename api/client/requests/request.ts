@@ -42,7 +42,7 @@ const attempted = ['sent', 'paused', 'backing-off'] as const
 const nextStates: Record<RequestState, readonly RequestState[]> = {
   new: [...attempted, 'peeking', 'queued'],
   queued: [...attempted, 'peeking'],
-  'backing-off': [...attempted, 'queued'],
+  'backing-off': ['queued'],
   paused: attempted,
   peeking: [...attempted, 'peeking-more'],
   'peeking-more': [...attempted, 'peeking-more'],
@@ -90,6 +90,8 @@ export class Request extends Waiting {
   to: Ref | undefined = undefined
   /** When the current attempt was sent. */
   sentMs = 0
+  /** The time that the current attempt was given. */
+  budgetMs = 0
   /** For a write: an earlier attempt was presumed lost, because the broker found no listener. */
   isResent = false
   /** Number of the flush that carried the current attempt. */

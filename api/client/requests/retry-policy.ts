@@ -31,12 +31,14 @@ export interface RetryCause {
 
 const overloaded: RetryCause = { code: 'overloaded', retriesMax: refusalsMax }
 const otherRing: RetryCause = { code: 'unavailable', retriesMax: refusalsMax, isUrgent: true }
+export const heldUp: RetryCause = { code: 'unavailable', retriesMax, isUrgent: true }
 export const hostFailed: RetryCause = { code: 'unavailable', retriesMax, isOfHost: true, isUrgent: true }
 /** The request could not be sent: no host is reachable, or there is no connection. */
 export const noRoute: RetryCause = { code: 'unavailable', retriesMax }
 
 /** @returns undefined if the refusal is final */
-export function causeOfRefusal({ fault: { code, outcome, retryAfterMs }, epoch }: Refused): RetryCause | undefined {
+export function causeOfRefusal({ fault: { code, outcome, retryAfterMs, isLate }, epoch }: Refused): RetryCause | undefined {
+  if (isLate === true && outcome === 'refused') return heldUp
   const isOverloaded = code === 'overloaded' && outcome !== 'indeterminate'
   if ((isOverloaded || code === 'rate_limited') && typeof retryAfterMs === 'number' && retryAfterMs > 0)
     return { retryAfterMs, ...overloaded }
