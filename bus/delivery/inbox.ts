@@ -146,7 +146,10 @@ export class Inbox {
   #readNote(reader: Reader, sender: ThreadAddress, caller: string | undefined): TimedFrame | undefined {
     const flags = this.#flags
     const ledger = this.#ledger
-    if ((flags & hasNote) === 0) return void ledger?.without(sender)
+    if ((flags & hasNote) === 0) {
+      ledger?.without(sender)
+      return undefined
+    }
     const { timeMs, leadMs, id, sent, peer, taken } = readNote(reader)
     const account = ledger?.take(sender, id, sent, peer, taken, (flags & isAsking) !== 0)
     // A frame for every host has no account, and so cannot be dated.

@@ -105,7 +105,10 @@ async function* download(url: string, work: string, signal: AbortSignal, answerM
     const waits = ['--connect-timeout', `${Math.min(seconds, connectSecondsMax)}`, '--speed-time', `${seconds}`]
     const limits = [...waits, '--max-filesize', `${archiveBytesMax}`]
     const { status, output } = await programRunner(signal)('curl', ['-fsSL', ...limits, '--output', file, url])
-    if (status === 0) return yield* createReadStream(file)
+    if (status === 0) {
+      yield* createReadStream(file)
+      return
+    }
     // The address of a proxy may contain a password.
     if (status !== 127) throw new Error(`${output.trim().replaceAll(process.env[proxy]!, '…')} (${proxy} is set)`)
   }
