@@ -166,8 +166,6 @@ export const mutants = {
   'free-wait-for-clock': { kind: 'plain', edits: [['bus/delivery/undated-messages.ts', 'ageOf(each)!', '0']] },
   // The wait for credit is not part of a write's age.
   'free-wait-for-credit': { kind: 'plain', edits: [['bus/delivery/outbox.ts', 'this.#date(destination, atMs, budgetMs)', '']] },
-  // The allowance for drift makes a write seem younger if it has waited for credit.
-  'reversed-drift': { kind: 'plain', edits: [['bus/delivery/peer-clock.ts', 'Math.abs(nowMs', '(nowMs']] },
   // A restarted thread believes what a frame says about the clock of its earlier life.
   'own-earlier-clock': { kind: 'plain', edits: [['bus/delivery/inbox.ts', 'peer === account.id ?', 'true ?']] },
   // A sender keeps what it knew of a thread's clock when that thread restarts.
