@@ -94,7 +94,14 @@ export class Pulse {
     this.#ended = [...this.#ended.filter(each => each.ms > ms), { ms, endMs: nowMs }].slice(-endedMax)
   }
 
-  readonly #ping = (): void => void this.#pinged.ping().then(this.#answered, this.#failed)
+  /** While all is calm, a recent request is as good a sign of life as a ping, and costs nothing. */
+  readonly #ping = (): void => {
+    const delayMs = this.#requestMs + busyIntervalMs - this.#clock.now()
+    const isCalm = this.#heldMs === 0 && this.#onCalm === undefined && this.#identity === this.#pinged.identity?.()
+    if (!isCalm || delayMs < busyIntervalMs / 2) return void this.#pinged.ping().then(this.#answered, this.#failed)
+    this.#dueMs = this.#requestMs + busyIntervalMs
+    this.#timer = this.#clock.after(delayMs, this.#ping)
+  }
 
   readonly #answered = (): void => {
     if (!this.isRunning) return

@@ -126,6 +126,18 @@ export function outlineOf(bytes: Uint8Array): SiblingsOutline {
 }
 
 /**
+ * The timestamp of the first version, if it is the only one; otherwise NaN. It skips the header.
+ * @param bytes a record that has been checked already
+ */
+export function soleStampOf(bytes: Uint8Array): number {
+  const cursor: Cursor = { bytes, at: 0 }
+  cursor.at = readPreamble(cursor)
+  if (cursor.at === bytes.length) return Number.NaN
+  readParts(cursor)
+  return cursor.at === bytes.length ? parts.modifiedMs : Number.NaN
+}
+
+/**
  * Whether a merge with `bytes` would leave the siblings of the outline unchanged.
  * @param other the context of `bytes`, if it is known already
  * @throws {MalformedBytes} if the bytes end within their header

@@ -69,6 +69,17 @@ await t.test('silence: a short one follows a long one → work that began before
   )
 })
 
+await t.test('silence: requests keep coming → they replace the pings, and a freeze is still noticed', async t => {
+  const { clock, server, freeze, refuses, seen } = rig()
+  for (let count = 0; count < 200; count++) {
+    await clock.advanceAsync(10)
+    refuses('server')
+  }
+  t.equal(seen.pings, 1)
+  await freeze(server, timeoutMs + 100)
+  t.ok(refuses('server'))
+})
+
 await t.test('silence: the server stands still → only what came through it is refused', async t => {
   const { server, freeze, refuses } = rig()
   await freeze(server, 2_500)

@@ -20,7 +20,7 @@ import {
   stampOfWrite,
   write
 } from '../../../model/versions/siblings.ts'
-import { contextOfBytes, decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { contextOfBytes, decodeSiblings, soleStampOf } from '../../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../../model/versions/value-coding.ts'
 import { isPlainVersion } from '../../../model/versions/version-family.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -104,7 +104,11 @@ export function rivalStampOf(
   resolver: Resolver
 ): number | undefined {
   if (before === undefined) return undefined
-  if (resolver === 'last-write-wins') return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)))
+  if (resolver === 'last-write-wins') {
+    // The usual case needs no decoding: the write is of a later millisecond.
+    if (Math.floor(soleStampOf(before)) < Math.floor(soleStampOf(incoming))) return undefined
+    return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)))
+  }
   if (merged === incoming) return undefined
   const { versions } = decodeSiblings(merged)
   const seen = contextOfBytes(incoming)
