@@ -2,9 +2,10 @@
 import { randomInt } from 'node:crypto'
 import { currentNatsServer } from './ci-nats-server.mjs'
 import { allPrograms } from './ci-programs.mjs'
+import { mutants } from './mutant-list.mjs'
 
 const firstSeed = randomInt(1_000, 1_000_000_000)
-const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
+const seedsOfKind = 200
 const simulate = 'build/deploy/carillon.js simulate'
 const lateWrites = 'scripts/chaos.mjs --no-skips --scenario late-writes'
 
@@ -81,14 +82,15 @@ const release = {
     ...forHosts,
     commands: [firstSeed, firstSeed + 1].map(seed => `${lateWrites} --rounds 15 --cuts 4 --seed ${seed}`)
   },
-  'seeds-faults': freshSeeds('--minutes 0.25'),
-  'seeds-teams': freshSeeds('--placement teams --hosts 6..9 --minutes 0.25'),
+  // A seed of these two kinds takes up to a minute of CPU.
+  ...inShares('seeds-faults', 4, (share, shares) => freshSeeds('--minutes 0.25', share, shares)),
+  ...inShares('seeds-teams', 4, (share, shares) => freshSeeds('--placement teams --hosts 6..9 --minutes 0.25', share, shares)),
   'seeds-scans': freshSeeds('--slow-scans --hosts 3 --minutes 0.25 --pause 400'),
   'seeds-consumers': freshSeeds('--consumers --placement teams'),
   'seeds-jobs': freshSeeds('--jobs'),
   'seeds-slow-hosts': freshSeeds('--slow-hosts'),
   dense: { about: '3,000 fresh dense runs', commands: [`${simulate} --dense --seed ${firstSeed} --runs 3000`] },
-  mutants: { about: 'the old faults that the dense runs have to find again', commands: ['scripts/mutants.mjs'] },
+  ...inShares('mutants', 3, someMutants),
   'ring-changes-teams': ringChanges('teams'),
   'ring-changes-spread': ringChanges('spread'),
   'bare-root': { about: 'like bare-machine, with all of npm test', ...forHosts, commands: ['scripts/bare-machine.mjs --all'] },
@@ -103,8 +105,27 @@ const release = {
   }
 }
 
-function freshSeeds(kind) {
-  return { about: `200 fresh seeds of simulate ${kind}`, commands: [`${simulate} ${kind} --data-threads 1..8 --seeds ${seeds}`] }
+/** Splits work that would take over an hour into parts with numbered names. */
+function inShares(name, shares, partOf) {
+  return Object.fromEntries(Array.from({ length: shares }, (_, share) => [`${name}-${share + 1}`, partOf(share, shares)]))
+}
+
+function freshSeeds(kind, share = 0, shares = 1) {
+  const count = seedsOfKind / shares
+  const first = firstSeed + share * count
+  const seeds = process.env.CARILLON_CI_SEEDS ?? `${first}..${first + count - 1}`
+  return {
+    about: `${count} fresh seeds of simulate ${kind}`,
+    commands: [`${simulate} ${kind} --data-threads 1..8 --seeds ${seeds}`]
+  }
+}
+
+function someMutants(share, shares) {
+  const names = Object.keys(mutants).filter((_, at) => at % shares === share)
+  return {
+    about: `${names.length} old faults that the dense runs have to find again`,
+    commands: [`scripts/mutants.mjs ${names.join(' ')}`]
+  }
 }
 
 function ringChanges(placement) {
