@@ -15,7 +15,7 @@ import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { askForMachine, type HostReply } from '../membership/host-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { bucketsWithJobs, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
-import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy } from '../ring/gained-partitions.ts'
+import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy, shrinksLists } from '../ring/gained-partitions.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -107,6 +107,8 @@ interface TransferState {
   readonly room: TransferRoom
   /** Whether a timer is set for the next measurement of the disk. */
   isMeasuring: boolean
+  /** Whether the transfer was waiting for room at the last measurement. */
+  isOutOfRoom: boolean
   /** Number of small pages in a row. */
   smallPages: number
 }
@@ -148,6 +150,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       isHeld: false,
       room: new TransferRoom(context.resources.diskHighWater),
       isMeasuring: false,
+      isOutOfRoom: false,
       smallPages: 0
     }
   },
@@ -181,7 +184,10 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         return read(state, context)
       case 'measure-room':
         state.isMeasuring = false
-        if (state.active.size === 0) state.room.expire()
+        if (state.active.size === 0) {
+          state.room.expire()
+          state.isOutOfRoom = false
+        }
         return read(state, context)
       case 'host-machine':
         takeRoom(state, message.machine.disk, context)
@@ -238,6 +244,7 @@ function plan(state: TransferState, context: TransferContext): void {
     state.copied.clear()
     state.budget.begin(context.now())
   }
+  state.room.begin(shrinksLists(view, table))
   state.smallPages = 0
   state.isChecking = false
   state.checks.drop(context)
@@ -371,7 +378,7 @@ function read(state: TransferState, context: TransferContext): void {
     if (run.step !== 'due') continue
     const waitMs = state.budget.waitMs(context.now())
     if (waitMs > 0) return hold(state, waitMs, context)
-    if (!state.room.allows(reading.length)) return
+    if (!hasRoomForPage(state, reading.length)) return
     const source = sourceOf(state, run)
     // The source has left the cluster: the next view of the ring starts a new plan.
     if (source === undefined) continue
@@ -386,6 +393,10 @@ function read(state: TransferState, context: TransferContext): void {
   }
 }
 
+function hasRoomForPage({ room, active }: TransferState, inFlight: number): boolean {
+  return room.allows(inFlight) || (room.addsLittle && [...active.values()].every(({ step }) => step === 'due'))
+}
+
 function measureRoom(state: TransferState, context: TransferContext): void {
   if (state.isMeasuring || !state.room.isMeasured) return
   state.isMeasuring = true
@@ -393,14 +404,16 @@ function measureRoom(state: TransferState, context: TransferContext): void {
   context.after(roomPeriodMs, { kind: 'measure-room' })
 }
 
-function takeRoom({ room }: TransferState, disk: DiskFacts, context: TransferContext): void {
-  const { isExhausted: wasExhausted, division } = room
+function takeRoom(state: TransferState, disk: DiskFacts, context: TransferContext): void {
+  const { room, isOutOfRoom: wasOutOfRoom } = state
+  const { division } = room
   room.measured(disk, context.now())
   if (room.division === 'overdue' && division !== 'overdue') {
     context.metrics.counter('transfer_division_timeouts_total', 'Times that a transfer gave up waiting for a division').add()
     context.log.warn({ share: disk.dividing_share }, 'the division of the table takes too long, so the move goes on beside it')
   }
-  if (wasExhausted || !room.isExhausted) return
+  state.isOutOfRoom = room.isExhausted && state.active.size > 0
+  if (wasOutOfRoom || !state.isOutOfRoom) return
   context.metrics.counter('transfer_out_of_room_total', 'Times that a transfer had to wait for room on this host’s disk').add()
   const text =
     'the disk has no room for further partitions, so the move waits: enlarge the disk, delete keys, or abort the change'
@@ -448,6 +461,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
       run.step = undefined
       return watch(run, context)
     case 'taken':
+      state.room.grew(reply.grownBytes)
       return taken(state, run, reply.upTo, context)
     case 'pull-missed':
       return later(run, context)

@@ -11,11 +11,20 @@ const awaitedDivisionBytesMax = 256 * 1024 * 1024
 /** A division that takes longer is slow or stuck, and the transfer goes on beside it. */
 export const divisionWaitMsMax = 60_000
 
-/** Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops. */
+/**
+ * Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops.
+ *
+ * If the lists of owners shrink, the hosts that stay have the data already, and fetch only what differs. Their disks may be full
+ * because nothing is erased until that change has ended. So they go on beyond the limit, a page at a time, while that adds little.
+ */
 export class TransferRoom {
   readonly #highWater: number | undefined
   #allowedBytes: number
   #isExhausted = false
+  /** What a change that only compares has added to the records here; undefined in any other change. */
+  #grownBytes: number | undefined
+  /** The limit on `#grownBytes` by the last measurement; negative if it allows nothing. */
+  #grownBytesMax = -1
   #division: 'none' | 'awaited' | 'overdue' = 'none'
   /** When the transfer began to wait; meaningless while `#division` is `none`. */
   #awaitedSinceMs = 0
@@ -30,9 +39,14 @@ export class TransferRoom {
     return this.#highWater !== undefined
   }
 
-  /** Whether the last measurement found only the room that deletes need. */
+  /** Whether the transfer waits, because the last measurement found only the room that deletes need. */
   get isExhausted(): boolean {
-    return this.#isExhausted
+    return this.#isExhausted && !this.addsLittle
+  }
+
+  /** Whether a single page may be fetched even if `allows` says no. */
+  get addsLittle(): boolean {
+    return this.#grownBytes !== undefined && this.#grownBytes <= this.#grownBytesMax
   }
 
   /** Whether the transfer waits for a division of the table, or has given that up. */
@@ -40,18 +54,26 @@ export class TransferRoom {
     return this.#division
   }
 
+  /** @param onlyCompares whether this host owns all that it is going to fetch */
+  begin(onlyCompares: boolean): void {
+    this.#grownBytes = onlyCompares ? 0 : undefined
+  }
+
   measured(facts: DiskFacts, nowMs: number): void {
-    const movableBytes = facts.bytes === 0 ? Number.POSITIVE_INFINITY : movableBytesOf(diskSizeOf(facts, this.#highWater ?? 0))
+    const size = diskSizeOf(facts, this.#highWater ?? 0)
+    const movableBytes = facts.bytes === 0 ? Number.POSITIVE_INFINITY : movableBytesOf(size)
     const isDividing = facts.dividing_share !== undefined && (facts.table_bytes ?? 0) < awaitedDivisionBytesMax
     if (this.#division === 'none') this.#awaitedSinceMs = nowMs
     this.#division = !isDividing ? 'none' : nowMs - this.#awaitedSinceMs < divisionWaitMsMax ? 'awaited' : 'overdue'
     this.#allowedBytes = this.#division === 'awaited' ? 0 : shareAtOnce * movableBytes
+    this.#grownBytesMax = this.#division === 'awaited' ? -1 : shareAtOnce * size.freeBytes
     this.#isExhausted = movableBytes <= 0
   }
 
   /** No page is allowed until the next measurement. */
   expire(): void {
     if (this.isMeasured) this.#allowedBytes = 0
+    this.#grownBytesMax = -1
     this.#isExhausted = false
   }
 
@@ -63,5 +85,10 @@ export class TransferRoom {
   /** Counts a page that has arrived. */
   moved(bytes: number): void {
     this.#allowedBytes -= bytes
+  }
+
+  /** Counts what a page has added to the records here. */
+  grew(bytes: number): void {
+    if (this.#grownBytes !== undefined) this.#grownBytes += bytes
   }
 }

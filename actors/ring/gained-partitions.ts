@@ -1,7 +1,7 @@
 import { decodeSeen } from '../../model/moves/ring-change.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { wireOfAll, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
-import { type BucketTable, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
+import { type BucketTable, highestN, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
 import { hostsOfAll, type HostView, isMoving, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /**
@@ -29,6 +29,12 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
   // Both sides of a transfer have to agree on what they compare.
   return [...sound, ...successors.filter(host => wireOfAll([host, ...hostsOf([gainer])]) >= wireOfRecovery)]
+}
+
+/** Whether fewer hosts remain than the highest n. Each of them then owns every partition already. */
+export function shrinksLists({ owners, future, replicas }: RingView, table: BucketTable): boolean {
+  const n = highestN(table, replicas)
+  return preferenceOf(future, 0, n).length < preferenceOf(owners, 0, n).length
 }
 
 /** Whether the host's data is lost, so that nothing can be read from it. */

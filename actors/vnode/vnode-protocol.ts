@@ -371,9 +371,9 @@ export type IntakeReply =
   | { readonly kind: 'pull-missed' }
   /**
    * `upTo` is the last key that was compared. It is before the end of the page if there were too many keys here for one turn.
-   * undefined: to the end.
+   * undefined: to the end. `grownBytes` is what the page has added to the records here.
    */
-  | { readonly kind: 'taken'; readonly upTo: Key | undefined }
+  | { readonly kind: 'taken'; readonly upTo: Key | undefined; readonly grownBytes: number }
   /** A vnode has crashed, lost a write or given up the partition, here or at the owner: start over with the first page. */
   | { readonly kind: 'intake-lost' }
   /** A record that was here when the page was requested has changed: request the page again, with whole records. */

@@ -25,6 +25,7 @@ import {
 import type { VnodeRecords } from '../writes/vnode-records.ts'
 
 type Take = Extract<IntakeMessage, { kind: 'take' }>
+type Taken = Extract<IntakeReply, { kind: 'taken' }>
 type PullStep = Extract<IntakeMessage, { kind: 'pull-again' }>
 
 interface Compared {
@@ -38,6 +39,7 @@ interface TakenPage {
   /** False if the store refused one of the writes at once. */
   isTaken: boolean
   hasWritten: boolean
+  grownBytes: number
 }
 
 /** Limit on this vnode's own keys that are compared in one turn. */
@@ -151,9 +153,10 @@ export class VnodeIntake {
     const settle = (why: Fault | undefined): void => {
       // The partition was given up in the meantime, so records of earlier pages may be forgotten again.
       if (this.#floors.intake !== current) context.send(replyTo, lost)
-      else this.#settled(message, own.upTo, why, context)
+      else this.#settled(message, { kind: 'taken', upTo: own.upTo, grownBytes: page.grownBytes }, why, context)
     }
-    const page: TakenPage = { writes: new SettledWrites(this.#partition, context, settle), isTaken: true, hasWritten: false }
+    const writes = new SettledWrites(this.#partition, context, settle)
+    const page: TakenPage = { writes, isTaken: true, hasWritten: false, grownBytes: 0 }
     this.#hasMany = own.records.size * 8 > pairs.length
     for (const { key, siblings, digest } of pairs) {
       const before = own.records.size === 0 ? undefined : own.records.get(key)
@@ -221,15 +224,15 @@ export class VnodeIntake {
       // An identical record may not be flushed yet. One flushed write is enough for a page: it makes all earlier ones durable.
       if (record === before && page.hasWritten) return
       page.hasWritten = true
+      page.grownBytes += before === undefined ? key.length + record.length : Math.max(0, record.length - before.length)
       const commit = { key, before, after: record, origin: 'upkeep', durability: 'flushed' } as const
       if (!this.#records.commit(commit, page.writes.expect(), context)) page.isTaken = false
     } else if (before !== undefined && !this.#records.erase(key, before, page.writes.expect(), context)) page.isTaken = false
   }
 
-  #settled({ upTo, replyTo }: Take, comparedUpTo: Key | undefined, why: Fault | undefined, context: VnodeContext): void {
+  #settled({ upTo, replyTo }: Take, taken: Taken, why: Fault | undefined, context: VnodeContext): void {
     if (why !== undefined) return context.send(replyTo, { kind: 'failed', fault: why })
-    const taken: IntakeReply = { kind: 'taken', upTo: comparedUpTo }
-    if (comparedUpTo !== undefined || upTo !== undefined) return context.send(replyTo, taken)
+    if (taken.upTo !== undefined || upTo !== undefined) return context.send(replyTo, taken)
     this.#floors.endIntake(fault => {
       context.send(replyTo, fault === undefined ? taken : { kind: 'failed', fault })
     }, context)
