@@ -205,6 +205,7 @@ function resourcesOf(
     foundsDatacenter: host.join.length === 0,
     asksFirst: host.newcomers === 'wait',
     healAfterMs: host.healAfterMs,
+    healToTwo: host.healToTwo,
     diskHighWater: host.storageHighWater,
     defaults: bucketDefaultsOf(host),
     run,

@@ -25,6 +25,7 @@ export interface WireRange {
  * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
  * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
  * 23: frames tell their age, and a clear names the hosts that are away. Hosts of an earlier version ignore both.
+ * Rows also say whether their hosts may heal to two.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 23 })
 
@@ -128,6 +129,9 @@ export const wireOfCheckedChanges = 21
 
 /** First version in which a compaction can divide the table. */
 export const wireOfParts = 21
+
+/** First version in which three hosts can heal to two. */
+export const wireOfHealingToTwo = 23
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

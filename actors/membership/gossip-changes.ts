@@ -2,7 +2,7 @@ import { postponementIn } from '../../model/moves/healing.ts'
 import { movingAt, type Viewpoint } from '../../model/moves/readiness.ts'
 import type { Change } from '../../model/moves/ring-change.ts'
 import { type RingEvent, ringStep } from '../../model/moves/step/ring-step.ts'
-import { hasVotes, highestN, replicaCountsIn } from '../ring/bucket-table.ts'
+import { hasVotes, highestN, replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
 import { commit, type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf } from './gossip-state.ts'
 
@@ -21,6 +21,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     own: before,
     nowMs: context.now(),
     replicaCounts: replicaCountsIn(state.table, state.cluster?.replicas ?? 0),
+    writeQuorums: writeQuorumsIn(state.table),
     seating: state.cluster,
     isHealingPostponed: postponedMsOf(state) > 0,
     // A view that still waits for the file may open the reads again.

@@ -189,7 +189,7 @@ export const keptFields = [
 function termsOf(member: Member): string {
   const { standing, state, dc, seat, version, healing } = member
   const kept = keptFields.map(field =>
-    field === 'healing' ? [healing?.afterMs ?? 0, healing?.postponement, healing?.disk?.hold?.uid] : member[field]
+    field === 'healing' ? [healing?.afterMs ?? 0, healing?.toTwo, healing?.postponement, healing?.disk?.hold?.uid] : member[field]
   )
   return JSON.stringify([standing, isGone(state), dc, seat, version, kept])
 }

@@ -1,10 +1,11 @@
 import { type Fault, fault } from '../../model/fault.ts'
 import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/moves/healing.ts'
-import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { isOwner, remainingWithout, removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
-import { wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
-import { replicaCountsIn } from '../ring/bucket-table.ts'
+import { otherDatacenters } from '../../model/ring/datacenter.ts'
+import { wireOfHealingToTwo, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
+import { replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, postponedMsOf, takeRingEvent } from './gossip-changes.ts'
 import type { HealingStatus } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
@@ -53,10 +54,12 @@ function isOnAnywhere({ members }: GossipState): boolean {
 
 function announceSetting(state: GossipState, context: GossipContext): void {
   const { healing, ...rest } = selfOf(state, context)
-  const afterMs = context.resources.healAfterMs ?? 0
+  const { healAfterMs: afterMs = 0, healToTwo = false, defaults } = context.resources
+  const toTwo = healToTwo && speaks(state, wireOfHealingToTwo) ? { writeQuorum: defaults.w } : undefined
   // A member has gone back to an earlier release.
   if (healing !== undefined && !speaks(state, wireOfJointJoinsAndHealing)) setSelf(state, rest, context)
-  else if (afterMs !== (healing?.afterMs ?? 0)) announce(state, { afterMs }, context)
+  else if (afterMs !== (healing?.afterMs ?? 0) || toTwo?.writeQuorum !== healing?.toTwo?.writeQuorum)
+    announce(state, { afterMs, toTwo }, context)
 }
 
 /** Earlier releases would drop the terms from the row, and so never agree on its digest. */
@@ -105,9 +108,16 @@ function verdictOf(state: GossipState, { resources }: GossipContext): HealingVer
     const subject = members.find(member => member.state === 'down')
     return subject && { stands: 'blocked', subject, why: 'a member has a release that cannot heal' }
   }
-  const replicaCounts = replicaCountsIn(table, cluster.replicas)
-  const postponedMs = postponedMsOf(state)
-  return judgeHealing({ members, shape: cluster, downMs: healing.downMs, postponedMs, replicaCounts, promised })
+  return judgeHealing({
+    members,
+    shape: cluster,
+    downMs: healing.downMs,
+    postponedMs: postponedMsOf(state),
+    replicaCounts: replicaCountsIn(table, cluster.replicas),
+    writeQuorums: writeQuorumsIn(table),
+    hasOtherDatacenters: otherDatacenters(state.members.members, state.dc).length > 0,
+    promised
+  })
 }
 
 /** What operators are told. @returns undefined if there is nothing to heal, and no postponement */
@@ -126,8 +136,11 @@ export function healingStatusOf(
     return { stands: 'blocked', host, postponedMs, text }
   }
   const { change } = verdict
-  const fate = change.kind === 'replace' ? `replaced by ${state.members.get(change.uid)?.name}` : 'removed'
-  if (verdict.stands === 'under way' && planIn(ringRowsOf(state))?.plan.isPaused === true)
+  const members = ringRowsOf(state)
+  const leavesTwo = isOwner(verdict.subject, members) && remainingWithout(verdict.subject, members) < hostsNeeded(state)
+  const removal = leavesTwo ? 'removed by healToTwo' : 'removed'
+  const fate = change.kind === 'replace' ? `replaced by ${state.members.get(change.uid)?.name}` : removal
+  if (verdict.stands === 'under way' && planIn(members)?.plan.isPaused === true)
     return {
       stands: 'blocked',
       host,

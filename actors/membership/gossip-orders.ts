@@ -126,7 +126,7 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
   } else if (order === 'begin') {
     const why =
       whyNotDead(subject, members) ??
-      (responsible === self ? undefined : whyNotRemove(state, self, subject, acceptsLoss)) ??
+      (responsible === self ? whyNotTakeOver : whyNotRemove)(state, self, subject, acceptsLoss) ??
       (ignoresRoom || responsible === self ? undefined : whyNoRoomWithout(state, subject))
     if (why !== undefined) return refuse(replyTo, why, context)
     const remover = responsible ?? removerOf(ringRowsOf(state), self, subject)
@@ -210,6 +210,15 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
   if (successorOf(subject, running) === undefined) return undefined
   const detail = `another host is replacing ${name}, which will be removed then: wait for that; carillon doctor names what holds it up`
   return fault('bad_request', detail)
+}
+
+/** An operator's order takes the place of healing's. Without a confirmation, it could not leave two hosts, and would only cancel that. */
+function whyNotTakeOver(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
+  const { uid, name } = subject
+  if (acceptsLoss || deathIn(self, uid)?.order !== 'heal' || self.replaces === uid) return undefined
+  const few = tooFew(subject, ringRowsOf(state), hostsNeeded(state))
+  const detail = `healing is already removing ${name}, which joins again if it returns: wait for that. To keep it out for good, and go on with two hosts, run carillon remove ${name} --accept-loss`
+  return few && { ...few, detail }
 }
 
 /** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */

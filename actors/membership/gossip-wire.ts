@@ -32,6 +32,7 @@ const hasPostponement = 1
 const hasDisk = 2
 const hasSize = 4
 const hasHold = 8
+const hasToTwo = 16
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -192,11 +193,13 @@ function readDeath(reader: Reader): Death {
   return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
 }
 
-function writeHealing({ afterMs, postponement, disk }: HealingTerms, writer: Writer): void {
+function writeHealing({ afterMs, postponement, disk, toTwo }: HealingTerms, writer: Writer): void {
   const sizeFlags = disk?.size === undefined ? 0 : hasSize | (disk.hold === undefined ? 0 : hasHold)
-  writer.u8((postponement === undefined ? 0 : hasPostponement) | (disk === undefined ? 0 : hasDisk) | sizeFlags)
+  const diskFlags = disk === undefined ? 0 : hasDisk | sizeFlags
+  writer.u8((postponement === undefined ? 0 : hasPostponement) | diskFlags | (toTwo === undefined ? 0 : hasToTwo))
   for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)])
     if (figure !== undefined) writer.varint(figure)
+  if (toTwo !== undefined) writer.varint(toTwo.writeQuorum)
 }
 
 function readHealing(reader: Reader): HealingTerms {
@@ -204,7 +207,8 @@ function readHealing(reader: Reader): HealingTerms {
   return {
     afterMs: reader.varint(),
     ...((flags & hasPostponement) === 0 ? {} : { postponement: { id: reader.varint(), ms: reader.varint() } }),
-    ...((flags & hasDisk) === 0 ? {} : { disk: readDisk(flags, reader) })
+    ...((flags & hasDisk) === 0 ? {} : { disk: readDisk(flags, reader) }),
+    ...((flags & hasToTwo) === 0 ? {} : { toTwo: { writeQuorum: reader.varint() } })
   }
 }
 

@@ -19,7 +19,7 @@ import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gos
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
 import { workKeeperOf, type WorkReply } from '../repair/work/work-protocol.ts'
 import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/work/worker.ts'
-import { highestN, replicaCountsIn } from '../ring/bucket-table.ts'
+import { type BucketTable, highestN, replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { ScaleOrder, ScaleSettings } from './autoscaler-protocol.ts'
 
@@ -242,7 +242,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
   followPlan(state, watched, context)
   stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
-  requestReplacement(state, view, replicaCountsIn(table, view.replicas), context)
+  requestReplacement(state, view, table, context)
   const { status } = state.plans
   const seen: Observation = {
     atMs: context.now(),
@@ -267,7 +267,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
 }
 
 /** `decide` waits while a host is down, and healing may wait for a newcomer. This requests one, even at the maximum. */
-function requestReplacement(state: ScaleState, view: RingView, replicaCounts: readonly number[], context: ScaleContext): void {
+function requestReplacement(state: ScaleState, view: RingView, table: BucketTable, context: ScaleContext): void {
   if (state.plans.status === undefined) return
   const { members, healing, cluster: shape } = state.plans.status
   const { periodMs, waitMs } = state.settings
@@ -275,7 +275,16 @@ function requestReplacement(state: ScaleState, view: RingView, replicaCounts: re
   state.downMs = downMs
   if (downMs.size === 0) state.nextReplacementMs = 0
   if (healing?.stands !== 'blocked' || context.now() < state.nextReplacementMs) return
-  const dead = hostToReplace({ members, shape, downMs, postponedMs: healing.postponedMs, replicaCounts, promised: undefined })
+  const dead = hostToReplace({
+    members,
+    shape,
+    downMs,
+    postponedMs: healing.postponedMs,
+    replicaCounts: replicaCountsIn(table, view.replicas),
+    writeQuorums: writeQuorumsIn(table),
+    hasOtherDatacenters: (view.others ?? []).length > 0,
+    promised: undefined
+  })
   if (dead === undefined) return
   state.nextReplacementMs = context.now() + waitMs
   state.steps.grow.add()

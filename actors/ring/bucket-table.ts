@@ -141,6 +141,21 @@ export function replicaCountsIn(table: BucketTable, replicas: number): readonly 
 /** The gossip agent asks in each round, and a table may have thousands of buckets. */
 const replicaCounts = new WeakMap<BucketTable, readonly number[]>()
 
+/** For each w that a bucket sets by itself, or still uses while its n changes, the name of one such bucket. */
+export function writeQuorumsIn(table: BucketTable): ReadonlyMap<number, string> {
+  const known = writeQuorums.get(table)
+  if (known !== undefined) return known
+  const buckets = new Map<number, string>()
+  for (const [bucket, { properties, resize }] of Object.entries(table)) {
+    const used = [Math.min(properties.w ?? 0, properties.n ?? Infinity), ...(resize?.former.map(({ w }) => w) ?? [])]
+    for (const w of used) if (w !== 0) buckets.set(w, bucket)
+  }
+  writeQuorums.set(table, buckets)
+  return buckets
+}
+
+const writeQuorums = new WeakMap<BucketTable, ReadonlyMap<number, string>>()
+
 /** The highest n of any bucket. A longer list of owners starts with the shorter one, so it includes the owners of all buckets. */
 export function highestN(table: BucketTable, replicas: number): number {
   return Math.max(...replicaCountsIn(table, replicas))

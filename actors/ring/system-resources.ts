@@ -24,6 +24,8 @@ export interface SystemResources {
   readonly asksFirst?: boolean
   /** How long a host must be down before the cluster goes on without it. Default 0: never. */
   readonly healAfterMs?: number
+  /** Whether three hosts may heal to two. Default false. */
+  readonly healToTwo?: boolean
   /** The setting `storage.highWater`; undefined if there is no disk to measure, as in a simulation. */
   readonly diskHighWater?: number
   /**

@@ -176,6 +176,13 @@ export const hostSettingsSchema = Type.Object(
       description:
         'A host that has been down for this many milliseconds is replaced by a newcomer, or its partitions are copied to the other hosts; 0: never. A lower value restores all replicas sooner, but moves data after a mere reboot. If hosts differ, the highest value applies, and 0 on any host turns healing off.'
     }),
+    healToTwo: Type.Boolean({
+      default: false,
+      allowed: 'true or false',
+      onChange: applies(),
+      description:
+        'Whether a cluster of three goes on with two hosts, if one has been down for `healAfterMs` and waiting for it would fill the disks. Both other hosts need the setting. The price: writes with `w=1` that only the absent host has are lost, and until a third host has joined, another failure needs an operator. See [Three hosts](healing.md#three-hosts).'
+    }),
     dc: Type.String({
       default: 'dc1',
       onChange: refused('Let the host leave, and join the other datacenter with an empty directory.'),

@@ -137,6 +137,9 @@ advertise: ${JSON.stringify(address)}
 ${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
 # A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
 healAfterMs: 1800000
+# Nothing is erased while a host is down. If that would fill the disks, three hosts go on as two. The price: writes with w=1
+# that only the absent host has are lost, and until a third host has joined, another failure needs an operator.
+healToTwo: true
 tokenFile: token
 clusterSecretFile: cluster-secret
 tls:

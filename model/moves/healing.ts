@@ -12,12 +12,13 @@ import {
   type Promised,
   promisedChange
 } from './ring-change.ts'
+import { isWaitingHarmful, namesOf, type RingOfTwoFacts, whyNotTwo } from './ring-of-two.ts'
 import type { StagedChange } from './staged-plan.ts'
 
 /* When and how a datacenter goes on without a host that stays down. See docs/decisions/0055-healing.md. */
 
 /** What one host knows. */
-export interface HealingFacts {
+export interface HealingFacts extends RingOfTwoFacts {
   /** The rows of its datacenter. */
   readonly members: readonly Member[]
   readonly shape: RingOptions
@@ -45,6 +46,8 @@ export type HealingVerdict =
 
 /** A host needs room for this many times its estimated gain, since partitions differ in size and keep growing. */
 const roomFactor = 1.5
+
+const ampleRoomText = 'healToTwo acts once a disk has grown by more than the room that it has left'
 
 /** The setting that applies: the highest of the owners that run, or 0 if any of them has healing off. */
 export function healAfterMsOf(members: readonly Member[]): number {
@@ -105,13 +108,6 @@ function isFreeToKeep({ uid, standing, plan, removing, nextWeight }: Member, mem
   return standing === 'up' && (plan ?? removing ?? nextWeight) === undefined
 }
 
-function namesOf(members: readonly Member[]): string {
-  return members
-    .map(({ name }) => name)
-    .sort()
-    .join(', ')
-}
-
 /** A drained host counts as well, since its hints were part of quorums. */
 function whyNoMajority(members: readonly Member[]): string | undefined {
   const down = members.filter(({ state, standing }) => state === 'down' && standing !== 'joining')
@@ -147,7 +143,8 @@ function whoMayHaveEnded(subject: Member, promised: Promised, members: readonly 
 }
 
 /** @returns the change that takes the subject out, or why there is none */
-function changeFor(subject: Member, { members, replicaCounts, shape }: HealingFacts, isDue: boolean): StagedChange | string {
+function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): StagedChange | string {
+  const { members, replicaCounts, shape } = facts
   const { uid, name, zone } = subject
   if (!isOwner(subject, members)) return { kind: 'remove', uid }
   if (replicaCounts.includes(1)) return `a bucket has n = 1, so ${name} has the only copy of some keys`
@@ -165,8 +162,12 @@ function changeFor(subject: Member, { members, replicaCounts, shape }: HealingFa
     subject.standing === 'up'
       ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' that reports enough room'}`
       : 'no newcomer can replace a host that is leaving'
-  if (others.length < needed) return `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
-  if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
+  if (others.length < needed) {
+    const tooFew = `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
+    if (others.length > 2) return tooFew
+    const why = whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others) ? undefined : ampleRoomText)
+    if (why !== undefined) return `${tooFew}; ${why}`
+  } else if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
   const full = others.filter(
     heir => gained.has(heir.name) && !hasRoom(heir.healing?.disk, replicaBytes * gained.get(heir.name)!, isDue)
   )

@@ -84,6 +84,8 @@ export interface SimulationOptions extends SaveOptions<Machine> {
   readonly autoscale?: ScaleSettings
   /** Default 0: the cluster does not heal. */
   readonly healAfterMs?: number
+  /** Default false. */
+  readonly healToTwo?: boolean
   /** Setting `storage.highWater`; 0: the product's default. Omitted: hosts do not watch their disks, and have no main thread. */
   readonly diskHighWater?: number
   /** The actors of each system thread; default: the product's own. */
@@ -128,8 +130,9 @@ export interface Machine {
   readonly asksFirst: boolean
   /** Release and wire versions that its host announces when it starts; default: those of this build. */
   version?: string | undefined
-  /** Its host's setting; default: that of the cluster. */
+  /** Its host's settings; default: those of the cluster. */
   healAfterMs?: number
+  healToTwo?: boolean
   /** Change them only while its host does not run. */
   settings?: MachineSettings
 }
@@ -462,6 +465,7 @@ export class SimulatedCluster {
       run: this.#runPortOf(machine),
       epochs: this.#processes.get(machine)!.identity,
       healAfterMs: machine.healAfterMs ?? this.#options.healAfterMs ?? 0,
+      healToTwo: machine.healToTwo ?? this.#options.healToTwo ?? false,
       left: isHealed => {
         if (isHealed) return this.#joinAgain(machine)
         if (machine.hasLeft) return

@@ -51,7 +51,7 @@ export function stepsOf(
   kind: ChangeKind,
   placement?: Placement
 ): { readonly steps: readonly SavedStep[]; readonly hosts: readonly string[] } {
-  const cluster = new RingCluster(seed, kind.owners, placement)
+  const cluster = new RingCluster(seed, kind, placement)
   const steps: SavedStep[] = []
   beginChange(cluster, kind, step => steps.push(step))
   cluster.run(noticeMsMax)
@@ -67,6 +67,7 @@ export function beginChange(cluster: RingCluster, kind: ChangeKind, onStep: (ste
     name === kind.absent ||
     cluster.watch.viewAt(name)!.hosts.every(host => (host.state === 'down') === (host.name === kind.absent))
   cluster.until('the absent host is down', () => cluster.running.every(isMissed))
+  kind.prepare?.(cluster)
   const last = new Map(cluster.running.map(machine => [machine, stepText(machine)]))
   cluster.onSave = machine => {
     const text = stepText(machine)
@@ -85,7 +86,7 @@ function stepText({ saved }: Machine): string {
 /** What the hosts have saved about the change, once both sides of a split have come to rest. */
 export function savedAfterSplit(faults: FaultCase): string {
   const kind = changeKinds[faults.kind]!
-  const cluster = new RingCluster(seed, kind.owners, faults.placement)
+  const cluster = new RingCluster(seed, kind, faults.placement)
   new FaultRun(cluster, kind, faults).split()
   return cluster.running.map(machine => machine.saved && stepText(machine)).join('\n')
 }
@@ -93,7 +94,7 @@ export function savedAfterSplit(faults: FaultCase): string {
 /** Plays one case to its end. @param onLine gets the history */
 export function runFaultCase(faults: FaultCase, onLine?: (line: string) => void): readonly Violation[] {
   const kind = changeKinds[faults.kind]!
-  const cluster = new RingCluster(seed, kind.owners, faults.placement, onLine)
+  const cluster = new RingCluster(seed, kind, faults.placement, onLine)
   const reads = new ReadWatch(cluster)
   cluster.watch.checkReads = (self, view) => reads.check(self, view)
   try {

@@ -34,10 +34,16 @@ const partitions = 8
 const healAfterMs = 1_000
 /** Longer than a message takes, so that news and faults arrive while a save is open. */
 const saveMs = 5
-const dayMs = 86_400_000
+export const dayMs = 86_400_000
 const replyMsMax = 100
 const patienceMs = 90_000
 const pollMs = 50
+
+/** How a cluster begins. */
+interface Start {
+  readonly owners: number
+  readonly healsToTwo?: true
+}
 
 interface Transfers {
   readonly reaches: (host: string, source: number) => boolean
@@ -85,7 +91,7 @@ export class RingCluster {
   readonly #onLine: ((line: string) => void) | undefined
 
   /** Starts hosts that are members already. @param onLine gets a line for each saved state and each act */
-  constructor(seed: number, owners: number, placement: Placement = 'teams', onLine?: (line: string) => void) {
+  constructor(seed: number, { owners, healsToTwo }: Start, placement: Placement = 'teams', onLine?: (line: string) => void) {
     this.#onLine = onLine
     const tree = systemTree()
     const real = tree.children.filter(({ name }) => name === 'ring-keeper' || name === 'gossip-agent')
@@ -93,6 +99,7 @@ export class RingCluster {
       this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name))
     this.hosts = new SimulatedCluster({
       ...{ seed, hosts: owners, threads: 0, partitions, placement, healAfterMs, saveMs, encode: false },
+      healToTwo: healsToTwo === true,
       weather: { delayMinMs: 0.2, delayMaxMs: 2 },
       systemTree: { ...tree, children: [...real, { type: 'actor', name: 'transfer-agent', behaviour: emptyTransfers, args }] },
       onSave: machine => {
@@ -104,6 +111,8 @@ export class RingCluster {
     this.hosts.simulation.watch(seen => this.watch.see(seen))
     this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
     const members: Member[] = []
+    // These hosts measure no disk, so their rows keep what they say at the start.
+    const disk = healsToTwo && { disk: { dataBytes: 0, roomBytes: 0 } }
     for (const { name, uid, dc } of this.hosts.machines) {
       const { self, birthShape } = memoryMembership(
         { name, uid, dc, threads: 0, version: versionWithRange('0') },
@@ -113,7 +122,7 @@ export class RingCluster {
       )
       members.push({
         ...seated(members, [self], birthShape)[0]!,
-        healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs } }
+        healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs }, ...disk }
       })
     }
     for (const machine of this.hosts.machines)
@@ -201,9 +210,12 @@ export class RingCluster {
     )
   }
 
-  /** @returns undefined if the running hosts are the only members, agree on the ring, and have no change left; else what is amiss */
-  unrest(): string | undefined {
-    const { running } = this
+  /**
+   * @param outside hosts that run, but are not to be members
+   * @returns undefined if the running hosts are the only members, agree on the ring, and have no change left; else what is amiss
+   */
+  unrest(outside: readonly string[] = []): string | undefined {
+    const running = this.running.filter(({ name }) => !outside.includes(name))
     for (const { name, saved } of running) {
       const view = this.watch.viewAt(name)
       if (view === undefined || saved === undefined) return `${name} has no ring`

@@ -5,6 +5,7 @@ import type { Member } from '../../model/membership/membership.ts'
 import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf, type RingOptions } from '../../model/ring/ring.ts'
 import { seated } from '../../model/ring/teams.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 import { newHost } from './members.ts'
 
 type Row = Partial<Member>
@@ -22,7 +23,7 @@ function judged(rows: readonly Row[], more: Partial<HealingFacts> = {}): string 
   const hosts = hostsOf(rows)
   const members = hosts.map(host => ({ ...host, seen: membershipEpoch(hosts) }))
   const facts = { members, shape, downMs: new Map([[1, 40]]), postponedMs: 0, replicaCounts: [3], promised: undefined }
-  const verdict = judgeHealing({ ...facts, ...more })
+  const verdict = judgeHealing({ ...facts, writeQuorums: new Map(), hasOtherDatacenters: false, ...more })
   if (verdict?.stands !== 'waiting') return verdict?.stands === 'blocked' ? verdict.why : verdict?.stands
   return `${verdict.keeper.name}: ${verdict.change.kind} h${verdict.change.uid} in ${verdict.leftMs}`
 }
@@ -119,4 +120,45 @@ t.test('bar: a host is removed or being removed → barred, until it uses the sa
   t.same(barredOf(hostsOf([{ seen: 'new' }, { removing: 1 }]), 'new'), [])
   t.same(barredOf(hostsOf([{ state: 'removed' }, {}]), 'new'), ['h1'])
   t.same(barredOf(hostsOf([{ state: 'removed' }, { ...newcomer, name: 'h1' }]), 'new'), [])
+})
+
+const version = versionWithRange('0')
+/** A host with `healToTwo`. The absent one had 600 bytes. */
+function willing(dataBytes: number, roomBytes: number, writeQuorum = 0): Row {
+  return { version, healing: { afterMs: 100, disk: { dataBytes, roomBytes }, toTwo: { writeQuorum } } }
+}
+const absent = { ...willing(600, 1_000), ...down }
+const filling = willing(1_101, 500)
+
+t.test('healToTwo: a survivor has grown by more than its room, or has none → the host is removed when it is due', async t => {
+  t.match(judged([absent, willing(1_100, 500), willing(1_100, 500)]), /too few.*healToTwo acts once a disk has grown/)
+  t.equal(judged([absent, willing(1_101, 9_000), filling]), 'h2: remove h1 in 60')
+  t.equal(judged([absent, willing(500, 9_000), willing(500, 0)]), 'h2: remove h1 in 60')
+  t.equal(judged([{ ...disk(1_000), version, ...down }, filling, filling]), 'h2: remove h1 in 60', 'the absent host has it off')
+  t.equal(judged([absent, { ...filling, zone: 'b' }, { ...filling, zone: 'c' }]), 'h2: remove h1 in 60', 'with three zones')
+  t.equal(judged([absent, filling, filling], { writeQuorums: new Map([[2, 'b']]) }), 'h2: remove h1 in 60')
+})
+
+t.test('healToTwo: a newcomer waits → it replaces the host, unless it lacks room', async t => {
+  t.equal(judged([absent, filling, filling, { ...newcomer, ...willing(0, 9_000) }]), 'h2: replace h4 in 60')
+  t.equal(judged([absent, filling, filling, { ...newcomer, ...willing(0, 1_000) }]), 'h2: remove h1 in 60')
+})
+
+t.test('healToTwo: disks fill, but something rules two hosts out → blocked, with that reason', async t => {
+  const three = [absent, filling, filling]
+  const earlier = versionWithRange('0.8.0', { least: 3, most: 22 })
+  const cases: readonly [readonly Row[], Partial<HealingFacts>, RegExp][] = [
+    [[absent, filling, { ...disk(0), version }], {}, /healToTwo is off on h3$/],
+    [[absent, filling, { ...disk(0), version: earlier }], {}, /the release on h3 does not know healToTwo$/],
+    [three, { writeQuorums: new Map([[1, 'fast']]) }, /the bucket fast has w = 1: acknowledged writes could be lost$/],
+    [three, { writeQuorums: new Map([[3, 'safe']]) }, /the bucket safe has w = 3: writes would get only two copies$/],
+    [[{ ...willing(600, 1_000, 1), ...down }, filling, filling], {}, /h1 has writeQuorum 1/],
+    [[absent, filling, willing(1_101, 500, 3)], {}, /h3 has writeQuorum 3/],
+    [three, { hasOtherDatacenters: true }, /one datacenter$/],
+    [three, { replicaCounts: [3, 1] }, /n = 1/],
+    [three, { replicaCounts: [3, 4] }, /only to three hosts with three replicas$/],
+    [[...three, filling], { replicaCounts: [3, 4] }, /^3 hosts are too few for 4 replicas, and zone \w+ has no newcomer$/],
+    [[absent, filling], {}, /no majority/]
+  ]
+  for (const [rows, facts, why] of cases) t.match(judged(rows, facts), why)
 })

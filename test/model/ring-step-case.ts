@@ -78,7 +78,15 @@ export function outcomeOf(given: Given): Outcome {
     closing: reads === undefined ? '' : arrival,
     ...given.own
   }
-  const surroundings = { dc: 'dc1', founds: false, hasVotes: true, nowMs: 0, replicaCounts: [n], isHealingPostponed: false }
+  const surroundings = {
+    dc: 'dc1',
+    founds: false,
+    hasVotes: true,
+    nowMs: 0,
+    replicaCounts: [n],
+    writeQuorums: new Map<number, string>(),
+    isHealingPostponed: false
+  }
   const step = ringStep({ ...surroundings, uid: at, rows, own, isClosed: reads === 'closed' }, given.event ?? { kind: 'advance' })
   const named = (row: Member): Member => ({ ...row, arrived: decodeArrived(row, change && { arrival, deadLeader: change.by }) })
   const changed = rows.flatMap(before => {

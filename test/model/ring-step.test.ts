@@ -12,7 +12,16 @@ import { fits } from '../patterns.ts'
 const rows = [1, 2, 3, 4].map(
   uid => memoryMembership({ name: `h${uid}`, uid, dc: 'dc1', threads: 1, version: versionWithRange('0') }, 8).self
 )
-const surroundings = { uid: 1, dc: 'dc1', founds: false, hasVotes: true, nowMs: 0, replicaCounts: [3], isHealingPostponed: false }
+const surroundings = {
+  uid: 1,
+  dc: 'dc1',
+  founds: false,
+  hasVotes: true,
+  nowMs: 0,
+  replicaCounts: [3],
+  writeQuorums: new Map<number, string>(),
+  isHealingPostponed: false
+}
 const advance: RingEvent = { kind: 'advance' }
 
 /** The input after these events. It is frozen, so a step that changes its input throws. */

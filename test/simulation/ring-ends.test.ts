@@ -10,7 +10,7 @@ const untilCalm = (cluster: RingCluster): void => cluster.until('all is calm', (
 
 /** Four hosts, one of which has died and was taken out by healing. */
 function healedWithout(name: string): RingCluster {
-  const cluster = new RingCluster(1, 4)
+  const cluster = new RingCluster(1, { owners: 4 })
   cluster.plan('h2', { what: 'postpone', ms: 0 })
   cluster.hosts.kill(name, true)
   untilCalm(cluster)
@@ -24,7 +24,7 @@ t.test(
     const standings = new Set<string | undefined>()
     for (const last of stepsOf(kind).steps.keys())
       for (const late of [[], ['h3'], ['h5']]) {
-        const cluster = new RingCluster(1, kind.owners)
+        const cluster = new RingCluster(1, kind)
         let step = 0
         beginChange(cluster, kind, () => step++ === last && cluster.split(['h4'], late))
         cluster.until('the step', () => step > last)
@@ -43,7 +43,7 @@ t.test(
 
 t.test('13 newcomers at once, whose hosts pause in turn → all join', async t => {
   for (const seed of [1, 2, 3]) {
-    const cluster = new RingCluster(seed, 3)
+    const cluster = new RingCluster(seed, { owners: 3 })
     const names = Array.from({ length: 13 }, () => cluster.launch())
     const dice = cluster.hosts.random.fork('pauses')
     for (let turn = 0; turn < 30; turn++) {
@@ -59,7 +59,7 @@ t.test('13 newcomers at once, whose hosts pause in turn → all join', async t =
 })
 
 t.test('healing: a host is heard, but hears nothing → it is taken out, and joins again once it hears', async t => {
-  const cluster = new RingCluster(1, 4)
+  const cluster = new RingCluster(1, { owners: 4 })
   const { uid } = cluster.hosts.machine('h4')
   cluster.plan('h2', { what: 'postpone', ms: 0 })
   for (const name of ['h1', 'h2', 'h3']) cluster.hosts.network.cut(name, 'h4')

@@ -15,7 +15,7 @@ function setDisk(cluster: RingCluster, host: string, slowMs: number): void {
 }
 
 function rested(owners: number): RingCluster {
-  const cluster = new RingCluster(1, owners)
+  const cluster = new RingCluster(1, { owners })
   cluster.run(5_000)
   return cluster
 }

@@ -54,7 +54,7 @@ for (const [hosts, datacenters] of [
       )
 
 t.test('teams: a plan lets five of seven spares join four hosts → whole teams, as previewed', async t => {
-  const rig = new RingCluster(1, 4, 'teams')
+  const rig = new RingCluster(1, { owners: 4 }, 'teams')
   for (let spare = 0; spare < 7; spare++) rig.launch(true)
   rig.until('all hosts know each other', () => rig.unrest() === undefined)
   for (const host of ['h9', 'h6', 'h11', 'h8', 'h10'])

@@ -5,6 +5,7 @@ import type { SeatingRules } from '../../ring/teams.ts'
 import { wireOfAll, wireOfJoinPromises, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../wire-version.ts'
 import { movingAt, type Viewpoint } from '../readiness.ts'
 import { arrivalOf, type Change, membershipEpoch, type Promised } from '../ring-change.ts'
+import type { RingOfTwoFacts } from '../ring-of-two.ts'
 
 /** What a host remembers of ring changes besides the rows. Only `promised` survives a restart. */
 export interface OwnState {
@@ -29,7 +30,7 @@ export function ownStateAtStart(promised: Promised | undefined): OwnState {
 }
 
 /** All that a step goes by. */
-export interface StepInput extends Viewpoint {
+export interface StepInput extends Viewpoint, Pick<RingOfTwoFacts, 'writeQuorums'> {
   readonly own: OwnState
   readonly nowMs: number
   /** Each n that a bucket has. */

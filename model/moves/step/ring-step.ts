@@ -1,5 +1,6 @@
 import { assert } from '../../assertion.ts'
 import { displacedOf, isGone, type Member, ringMembers, type RoomHold, withState } from '../../membership/membership.ts'
+import { otherDatacenters } from '../../ring/datacenter.ts'
 import { isListed, joinedGroupOf } from '../joint-join.ts'
 import { deathIn, isOwner } from '../lost-hosts.ts'
 import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
@@ -22,6 +23,7 @@ import {
   promiseOf,
   refusalOf
 } from '../ring-change.ts'
+import { whyNotTwo } from '../ring-of-two.ts'
 import type { StagedChange } from '../staged-plan.ts'
 import { Draft, type StepInput, type StepOutput } from './draft.ts'
 import { prepareNewcomer } from './newcomer.ts'
@@ -101,7 +103,7 @@ export type LeaderPhase =
   | 'queued'
   /** This host has restarted, was taken for dead, or has lost its turn. Earlier promises must not bind any host, so it starts over. */
   | 'overtaken'
-  /** Too few hosts would remain, because others have left or a bucket now has a higher n. */
+  /** Too few hosts would remain, because others have left, a bucket now has a higher n, or `healToTwo` no longer applies. */
   | 'impossible'
   /** Promises are missing, or the plan is paused. */
   | 'collecting'
@@ -296,15 +298,25 @@ function actAsLeader(draft: Draft, phase: LeaderPhase, change: Change): void {
 }
 
 function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): LeaderPhase {
-  const { self, members, input } = draft
-  const { kind, subject } = change
+  const { members, input } = draft
+  const { subject } = change
   if (isOvertaken) return 'overtaken'
   if (draft.moving?.subject !== subject) return 'queued'
-  const shrinks = kind === 'leave' || (kind === 'remove' && deathIn(self, subject.uid)?.order !== 'force')
-  if (shrinks && isOwner(subject, members) && futureOf(change, members).length < draft.hostsNeeded) return 'impossible'
+  if (leavesTooFew(draft, change)) return 'impossible'
   if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
   const oustsLiveHost = oustedBy(change, members).some(({ state }) => state !== 'down')
   return oustsLiveHost || isToBeRefilled(draft.rows, input.dc) ? 'collecting' : 'ready'
+}
+
+/** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */
+function leavesTooFew({ self, members, rows, input, hostsNeeded }: Draft, change: Change): boolean {
+  const { kind, subject } = change
+  const order = kind === 'remove' ? deathIn(self, subject.uid)?.order : undefined
+  if ((kind !== 'leave' && kind !== 'remove') || order === 'force' || !isOwner(subject, members)) return false
+  const future = futureOf(change, members)
+  if (future.length >= hostsNeeded) return false
+  const facts = { writeQuorums: input.writeQuorums, hasOtherDatacenters: otherDatacenters(rows, input.dc).length > 0 }
+  return order !== 'heal' || whyNotTwo(future, members, hostsNeeded, facts) !== undefined
 }
 
 /** The hosts that lose their places without their own word: a newcomer's former selves, or the host that is taken for dead. */

@@ -1,0 +1,59 @@
+import { isGone, type Member } from '../membership/membership.ts'
+import { wireOfAll, wireOfHealingToTwo } from '../wire-version.ts'
+
+/* When healing may leave two hosts where buckets want three. See docs/decisions/0055-healing.md. */
+
+/** What decides this, besides the rows of the datacenter. */
+export interface RingOfTwoFacts {
+  /** For each w that a bucket sets by itself, the name of one such bucket. */
+  readonly writeQuorums: ReadonlyMap<number, string>
+  readonly hasOtherDatacenters: boolean
+}
+
+/**
+ * Two of two hosts are the same quorum as two of three, so a write with w = 2 keeps its promise.
+ * @param survivors the owners that would remain
+ * @param hostsNeeded the highest n of any bucket
+ * @returns why the cluster has to keep its third host however full the disks get; undefined if it does not
+ */
+export function whyNotTwo(
+  survivors: readonly Member[],
+  members: readonly Member[],
+  hostsNeeded: number,
+  { writeQuorums, hasOtherDatacenters }: RingOfTwoFacts
+): string | undefined {
+  if (survivors.length !== 2 || hostsNeeded !== 3) return 'healToTwo applies only to three hosts with three replicas'
+  if (hasOtherDatacenters) return 'healToTwo applies only to a cluster with one datacenter'
+  const present = members.filter(({ state }) => !isGone(state))
+  const earlier = present.filter(member => wireOfAll([member]) < wireOfHealingToTwo)
+  if (earlier.length > 0) return `the release on ${namesOf(earlier)} does not know healToTwo`
+  const off = survivors.filter(({ healing }) => healing?.toTwo === undefined)
+  if (off.length > 0) return `healToTwo is off on ${namesOf(off)}`
+  const quorums = [
+    ...[...writeQuorums].map(([w, bucket]) => ({ w, text: `the bucket ${bucket} has w = ${w}` })),
+    ...present.map(({ name, healing }) => {
+      const w = healing?.toTwo?.writeQuorum ?? 0
+      return { w, text: `${name} has writeQuorum ${w}` }
+    })
+  ]
+  const odd = quorums.find(({ w }) => w !== 0 && w !== 2)
+  const harm = odd?.w === 1 ? 'acknowledged writes could be lost' : 'writes would get only two copies'
+  return odd && `healToTwo does not apply, since ${odd.text}: ${harm}`
+}
+
+/**
+ * Whether a survivor has grown by more than the room that it has left, or has none. Each of three hosts has all keys, and the row
+ * of the absent one keeps its size from before the outage. So a restart forgets nothing.
+ */
+export function isWaitingHarmful(absent: Member, survivors: readonly Member[]): boolean {
+  const beforeBytes = absent.healing?.disk?.dataBytes ?? 0
+  const disks = survivors.flatMap(({ healing }) => healing?.disk ?? [])
+  return disks.some(({ dataBytes, roomBytes }) => roomBytes === 0 || dataBytes - beforeBytes > roomBytes)
+}
+
+export function namesOf(members: readonly Member[]): string {
+  return members
+    .map(({ name }) => name)
+    .sort()
+    .join(', ')
+}
