@@ -254,7 +254,9 @@ class FaultRun {
     for (const name of this.#removed) {
       const machine = cluster.hosts.machine(name)
       const { uid } = machine
-      if (machine.hasLeft || machine.saved === undefined) continue
+      // A host that has saved the news of its healing empties its directory before it hears from any other.
+      const isEmptied = machine.saved?.members.some(row => row.uid === uid && isGone(row.state) && row.isHealed === true) ?? true
+      if (machine.hasLeft || isEmptied) continue
       cluster.say(`==== ${name} starts again`)
       cluster.hosts.startAnyway(name)
       cluster.within(noticeMsMax, () => !machine.isRunning || machine.uid !== uid)
