@@ -133,6 +133,9 @@ export const wireOfParts = 21
 /** First version in which three hosts can heal to two. */
 export const wireOfHealingToTwo = 23
 
+/** First version in which the fingerprint of an operation also matches if its objects have their members in another order. */
+export const wireOfMemberOrder = 23
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

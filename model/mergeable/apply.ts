@@ -15,6 +15,7 @@ import {
   unpadded,
   withId
 } from './applied-ids.ts'
+import { canonicalText } from './canonical-text.ts'
 import {
   type Entry,
   holdsLog,
@@ -30,7 +31,7 @@ import {
 } from './entry.ts'
 import { contentOf, expiryOf, hasValue, shownVersions } from './folded.ts'
 import { isRemoval, misuseOf, type Mutation, type Step } from './mutation.ts'
-import { encodeLog, fieldHashOf, fingerprintOf, type MutationLog, trimmedLog } from './mutation-log.ts'
+import { encodeLog, fieldHashOf, fingerprintOf, isSameFingerprint, type MutationLog, trimmedLog } from './mutation-log.ts'
 import { fitsInto } from './part-types.ts'
 import { type RepeatedShare, repeatsIn, withoutShare } from './repeats.ts'
 
@@ -40,6 +41,8 @@ export interface ValueUpdate {
   readonly known: Siblings
   /** Whether some hosts take `a:7` and `a:007` for the same id. */
   readonly hasEarlierHosts?: boolean
+  /** Whether some hosts know only short fingerprints; see `fingerprintOf`. */
+  readonly needsShortFingerprint?: boolean
   /** Whether the value keeps its expiry, if there is a value. */
   readonly keepsExpiry?: boolean
   /** Whether the value comes from a backup, and so may have any size. */
@@ -104,6 +107,8 @@ class Change {
   readonly #id: MutationId | undefined
   /** The id as it is kept in `AppliedIds`. */
   readonly #listedId: MutationId | undefined
+  /** 0 if the mutation has no id. */
+  readonly #fingerprint: number
   /** The stored parts, then the minted ones, whether replaced or not. */
   readonly #parts: Part[]
   /** The current parts of each field. A step reads only its own field, since a mutation may have one for each. */
@@ -115,7 +120,8 @@ class Change {
   /** Counter of the first dot. */
   readonly #first: number
 
-  constructor(before: Siblings, { mutation, hasEarlierHosts = false, keepsExpiry = false }: ValueUpdate, minter: Minter) {
+  constructor(before: Siblings, update: ValueUpdate, minter: Minter) {
+    const { mutation, hasEarlierHosts = false, keepsExpiry = false } = update
     this.#before = before
     this.#mutation = mutation
     const { expiresMs } = (keepsExpiry ? shownVersions(before, minter.nowMs)[0] : undefined) ?? minter
@@ -125,6 +131,7 @@ class Change {
     this.#log = (needsIds || isRemoval(mutation) ? logOf : logIfRepeated)(before.versions)
     this.#id = mutation.id === undefined ? undefined : mutationIdOf(mutation.id)
     this.#listedId = hasEarlierHosts && this.#id !== undefined ? unpadded(this.#id) : this.#id
+    this.#fingerprint = this.#id === undefined ? 0 : fingerprintOf(mutation.steps, update.needsShortFingerprint)
     this.#parts = partsOf(before.versions)
     this.#fields = groupedBy(this.#parts, ({ entry }) => entry.field)
     this.#first = minter.next()
@@ -158,7 +165,8 @@ class Change {
     if (id === undefined) return 'none'
     const { steps } = this.#mutation
     const logged = this.#log.filter(each => isSameId(each, id))
-    if (logged.length > 0) return logged.some(({ fingerprint }) => fingerprint === fingerprintOf(steps)) ? 'same' : 'other'
+    if (logged.length > 0)
+      return logged.some(({ fingerprint }) => isSameFingerprint(fingerprint, this.#fingerprint)) ? 'same' : 'other'
     // Earlier releases list an id without its leading zeros. The log tells if such an entry belongs to another id.
     const isOthers = this.#log.some(({ client, number }) => client === id.client && number === id.number)
     for (const { entry } of this.#parts) {
@@ -187,7 +195,7 @@ class Change {
   #applyStep(step: Step): Fault | undefined {
     if (step.kind === 'increment') return this.#increment(step.field, step.by)
     if (step.kind === 'add') this.#addElements(step.field, step.elements)
-    else if (step.kind === 'remove') this.#removeElements(step.field, textsOf(step.elements))
+    else if (step.kind === 'remove') this.#removeElements(step.field, distinct(step.elements, canonicalText))
     else if (step.kind === 'clear') this.#replace(part => this.#isOwnValue(part))
     else this.#replaceIn(step.field, part => this.#isOwnValue(part))
     if (step.kind === 'set') this.#set(step.field, step.value)
@@ -220,20 +228,21 @@ class Change {
   }
 
   #addElements(field: string | undefined, elements: readonly unknown[]): void {
-    const texts = textsOf(elements)
-    this.#removeElements(field, texts)
-    for (const text of texts) this.#mint({ kind: 'element', field, content: JSON.parse(text) as unknown })
+    const byText = distinct(elements, canonicalText)
+    this.#removeElements(field, byText)
+    for (const content of byText.values()) this.#mint({ kind: 'element', field, content })
   }
 
-  #removeElements(field: string | undefined, texts: ReadonlySet<string>): void {
-    this.#replaceIn(field, ({ entry }) => entry.kind === 'element' && texts.has(JSON.stringify(entry.content)))
+  #removeElements(field: string | undefined, byText: ReadonlyMap<string, unknown>): void {
+    this.#replaceIn(field, ({ entry }) => entry.kind === 'element' && byText.has(canonicalText(entry.content)))
   }
 
   #set(field: string | undefined, value: unknown): void {
     if (field === undefined || !Array.isArray(value))
       return this.#mint({ kind: typeof value === 'boolean' ? 'flag' : 'value', field, content: value })
     this.#mint({ kind: 'value', field, content: [], order: value })
-    this.#addElements(field, value)
+    // Readers of earlier releases drop an item unless an element has its members in the same order.
+    for (const content of distinct(value, JSON.stringify).values()) this.#mint({ kind: 'element', field, content })
   }
 
   get #emptyType(): string {
@@ -278,7 +287,7 @@ class Change {
     const { steps } = this.#mutation
     const logged = {
       position: (this.#log.at(-1)?.position ?? 0) + 1,
-      fingerprint: fingerprintOf(steps),
+      fingerprint: this.#fingerprint,
       vnode: this.#minter.vnode,
       first: this.#first,
       last: this.#added.at(-1)?.counter ?? this.#first,
@@ -377,6 +386,12 @@ function otherKeepsShare(other: VnodeId, own: VnodeId, { vector }: CausalContext
   return seemsEnded(other) === seemsEnded(own) ? other < own : seemsEnded(other)
 }
 
-function textsOf(elements: readonly unknown[]): ReadonlySet<string> {
-  return new Set(elements.map(element => JSON.stringify(element)))
+/** The first of the elements with each text, by that text. */
+function distinct(elements: readonly unknown[], textOf: (element: unknown) => string): ReadonlyMap<string, unknown> {
+  const byText = new Map<string, unknown>()
+  for (const element of elements) {
+    const text = textOf(element)
+    if (!byText.has(text)) byText.set(text, element)
+  }
+  return byText
 }

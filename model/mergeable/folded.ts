@@ -5,6 +5,7 @@ import { groupedBy } from '../grouping.ts'
 import { live, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { isPlainVersion } from '../versions/version-family.ts'
 import { countedTwice } from './applied-ids.ts'
+import { canonicalText } from './canonical-text.ts'
 import { isEntry, isValue, kindOf, logIfRepeated, type Part, partsOf, totalOf } from './entry.ts'
 import { ofLatestType } from './part-types.ts'
 import { withoutRepeats } from './repeats.ts'
@@ -123,11 +124,20 @@ export function contentOf(parts: readonly Part[]): unknown {
   return flags.length > 0 ? flags.some(({ entry }) => entry.content === true) : latest?.content
 }
 
-/** The elements as `order` lists them, then the others, sorted. An order that a set would have, too, makes no difference. */
+/**
+ * The elements as `order` lists them, then the others, sorted by their JSON. An order that a set would have, too, makes no
+ * difference. Elements that differ only in the order of their members count as one.
+ */
 function arrayOf(elements: readonly Part[], order: readonly unknown[]): unknown[] {
-  const texts = new Set(elements.map(({ entry }) => JSON.stringify(entry.content)))
-  const given = order.map(item => JSON.stringify(item))
-  const listed = given.every((text, at) => at === 0 || given[at - 1]! < text) ? [] : given.filter(text => texts.has(text))
-  for (const text of listed) texts.delete(text)
-  return [...listed, ...[...texts].sort()].map(text => JSON.parse(text) as unknown)
+  const byText = new Map(elements.map(({ entry }) => [canonicalText(entry.content), entry.content]))
+  const listed = isLikeSet(order) ? [] : order.filter(item => byText.has(canonicalText(item)))
+  for (const item of listed) byText.delete(canonicalText(item))
+  const others = Array.from(byText, ([text, content]) => (typeof content === 'object' ? JSON.stringify(content) : text))
+  return [...listed, ...others.sort().map(text => JSON.parse(text) as unknown)]
+}
+
+/** Whether the items are sorted, and have no duplicates. */
+function isLikeSet(items: readonly unknown[]): boolean {
+  const texts = items.map(item => JSON.stringify(item))
+  return texts.every((text, at) => at === 0 || texts[at - 1]! < text) && new Set(items.map(canonicalText)).size === items.length
 }

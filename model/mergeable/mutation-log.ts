@@ -2,13 +2,14 @@ import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } fr
 import { hash53, hashOfText } from '../hash.ts'
 import type { VnodeId } from '../versions/version-vector.ts'
 import { isSameId, type MutationId } from './applied-ids.ts'
+import { canonicalText } from './canonical-text.ts'
 import type { Step } from './mutation.ts'
 
 /** A mutation with an id, as one vnode applied it. */
 export interface LoggedMutation extends MutationId {
   /** Position in the log. Concurrent mutations may have the same one. */
   readonly position: number
-  /** Hash of the steps. */
+  /** Hash of the steps; compare it with `isSameFingerprint`. */
   readonly fingerprint: number
   readonly vnode: VnodeId
   /** Counters of the first and the last dot that it minted. */
@@ -28,11 +29,27 @@ const incrementsMax = 4_096
 /** How long a tombstone that holds a log is kept at least, in milliseconds. */
 export const deletedLogKeptMs = 300_000
 
-/** Steps on different fields may come in any order. */
-export function fingerprintOf(steps: readonly Step[]): number {
+const shortRange = 2 ** 32
+const upperMax = 2 ** 21 - 1
+
+/**
+ * The lower 32 bits are a hash of the steps as they were written. If the steps have objects, the upper 21 bits are a hash that
+ * ignores the order of their members. Steps on different fields may come in any order.
+ * @param isShort leaves the upper bits out, as hosts before `wireOfMemberOrder` expect
+ */
+export function fingerprintOf(steps: readonly Step[], isShort = false): number {
   const fieldOf = (step: Step): string => ('field' in step ? (step.field ?? '') : '')
   const sorted = steps.toSorted((a, b) => Number(fieldOf(a) > fieldOf(b)) - Number(fieldOf(a) < fieldOf(b)))
-  return hashOfText(JSON.stringify(sorted.map(step => Object.values(step) as unknown)))
+  const values = sorted.map(step => Object.values(step) as unknown)
+  const text = JSON.stringify(values)
+  const upper = isShort || !text.includes('{') ? 0 : 1 + (hashOfText(canonicalText(values)) % upperMax)
+  return upper * shortRange + hashOfText(text)
+}
+
+/** Whether two mutations with one id have the same steps. */
+export function isSameFingerprint(a: number, b: number): boolean {
+  if (a % shortRange === b % shortRange) return true
+  return a >= shortRange && Math.floor(a / shortRange) === Math.floor(b / shortRange)
 }
 
 export function fieldHashOf(field: string | undefined): number {
@@ -52,7 +69,7 @@ export function repeatedMutations(log: MutationLog): LoggedMutation[][] {
   for (const mutation of log) {
     let hash = (mutation.client + mutation.number) & 0x3fff_ffff
     let same = byHash.get(hash)
-    while (same !== undefined && !(isSameId(same[0]!, mutation) && same[0]!.fingerprint === mutation.fingerprint))
+    while (same !== undefined && !(isSameId(same[0]!, mutation) && isSameFingerprint(same[0]!.fingerprint, mutation.fingerprint)))
       same = byHash.get(++hash)
     if (same === undefined) byHash.set(hash, [mutation])
     else if (same.push(mutation) > 1) repeated.add(same)

@@ -1,5 +1,6 @@
 import { groupedBy } from '../grouping.ts'
 import { withoutId } from './applied-ids.ts'
+import { canonicalText } from './canonical-text.ts'
 import { isValue, type Part, type Total, totalEntry, totalOf } from './entry.ts'
 import { fieldHashOf, type LoggedMutation, loggedMax, type MutationLog, repeatedMutations } from './mutation-log.ts'
 
@@ -88,5 +89,5 @@ function hasSeen({ version, entry }: Part, { vnode, first }: LoggedMutation): bo
 }
 
 function nameOf({ entry }: Part): string {
-  return JSON.stringify([entry.kind, entry.field, entry.content])
+  return canonicalText([entry.kind, entry.field, entry.content])
 }

@@ -2,7 +2,7 @@ import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { applied, logOfDeleted } from '../../model/mergeable/apply.ts'
 import { type MergeableType, mergeableTypes } from '../../model/mergeable/bucket-type.ts'
-import { storedEntry } from '../../model/mergeable/entry.ts'
+import { logOf, storedEntry } from '../../model/mergeable/entry.ts'
 import { expiredVersions, hasValue, shownVersions } from '../../model/mergeable/folded.ts'
 import { assignmentOf, mutationOf } from '../../model/mergeable/mutation.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
@@ -21,6 +21,7 @@ interface ChangeOptions {
   readonly expiresMs?: number
   readonly now?: number
   readonly hasEarlierHosts?: boolean
+  readonly needsShortFingerprint?: boolean
 }
 
 /** Three replicas of one key. A change is made at one of them, after a read of two, and reaches two. */
@@ -42,7 +43,7 @@ class Replicas {
 
   /** The record after a change, which no replica has yet. */
   attempt(body: unknown, at: number, missed: number, options: ChangeOptions = {}): Siblings {
-    const { isPut = false, expiresMs = 0, now = nowMs, hasEarlierHosts = false } = options
+    const { isPut = false, expiresMs = 0, now = nowMs, hasEarlierHosts = false, needsShortFingerprint = false } = options
     const bytes = Buffer.from(JSON.stringify(body))
     const mutation = isPut ? assignmentOf(bytes, this.type) : mutationOf(bytes, this.type)
     if (isFault(mutation)) throw new Error(mutation.detail)
@@ -54,7 +55,11 @@ class Replicas {
       modifiedMs: now + this.#counter,
       expiresMs
     }
-    const after = applied(this.records[at]!, { known: this.#known(missed), mutation, hasEarlierHosts }, minter)
+    const after = applied(
+      this.records[at]!,
+      { known: this.#known(missed), mutation, hasEarlierHosts, needsShortFingerprint },
+      minter
+    )
     if ('code' in after) throw new Error(after.detail)
     return decodeSiblings(encodeSiblings(after))
   }
@@ -491,4 +496,68 @@ t.test('numbers: a put → refused if an integer would lose digits; texts and fr
   const put = (text: string) => assignmentOf(Buffer.from(text), 'map')
   fits(t, put('{"id": 1234567890123456789}'), { code: 'bad_request' })
   t.notOk(isFault(put('{"a\\"1234567890123456789": "1234567890123456789", "pi": 3.14159265358979323846, "n": 9007199254740992}')))
+})
+
+const seat = { row: 4, guest: { name: 'Ida', meals: [{ day: 1, dish: 'soup' }] } }
+const sameSeat = { guest: { meals: [{ dish: 'soup', day: 1 }], name: 'Ida' }, row: 4 }
+
+for (const type of ['set', 'map'] as const) {
+  const within = (elements: readonly unknown[]) => (type === 'set' ? elements : { seats: elements })
+
+  t.test(`${type}: an object with its members in another order, at any depth → the same element, shown as given`, async t => {
+    const replicas = new Replicas(type)
+    replicas.change({ add: within([seat, sameSeat]) }, 0, 1)
+    t.equal(JSON.stringify(replicas.read()), JSON.stringify(within([seat])))
+    replicas.change({ add: within([sameSeat, [1, 2], [2, 1]]) }, 1, 2)
+    t.strictSame(replicas.read(), within([[1, 2], [2, 1], seat]))
+    replicas.change({ remove: within([seat, [1, 2]]) }, 2, 0)
+    t.strictSame(replicas.read(), within([[2, 1]]))
+  })
+
+  t.test(`${type}: a record holds an object in two orders → it is shown once, and one removal takes both`, async t => {
+    const replicas = new Replicas(type)
+    const apart = [seat, sameSeat].map((each, at) => replicas.attempt({ add: within([each, 'x']) }, at, 2))
+    for (const record of apart) replicas.take(0, record)
+    t.strictSame(replicas.read(), within(['x', seat]))
+    replicas.change({ remove: within([seat]) }, 0, 2)
+    t.strictSame(replicas.read(), within(['x']))
+  })
+}
+
+t.test('map: an array that is set with one object in two orders → both stay in their places, until it is removed', async t => {
+  for (const seats of [
+    [sameSeat, seat],
+    [seat, 0, sameSeat]
+  ]) {
+    const replicas = new Replicas('map')
+    replicas.change({ set: { seats } }, 0, 1)
+    t.equal(JSON.stringify(replicas.read()), JSON.stringify({ seats }))
+    replicas.change({ remove: { seats: [seat, 0] } }, 1, 2)
+    t.strictSame(replicas.read(), { seats: [] })
+  }
+})
+
+const booking = (element: object, id = 'b7') => ({ add: { seats: [element] }, increment: { booked: 1 }, id })
+
+t.test('ids: a retry has the members in another order → it counts once, also beside the first attempt', async t => {
+  const replicas = new Replicas('map')
+  const apart = [seat, sameSeat].map((each, at) => replicas.attempt(booking(each), at, 2))
+  for (const record of apart) replicas.take(0, record)
+  replicas.change(booking({ guest: seat.guest, row: 4 }), 0, 1)
+  t.strictSame(replicas.read(), { booked: 1, seats: [seat] })
+  t.throws(() => replicas.change(booking({ ...seat, row: 5 }), 0, 1), /already used/)
+})
+
+t.test('ids: hosts of an earlier release → they get the fingerprint that they know, and theirs stays valid', async t => {
+  const replicas = new Replicas('map')
+  replicas.change(booking(seat), 0, 1, { needsShortFingerprint: true })
+  const steps = [
+    ['increment', 'booked', 1],
+    ['add', 'seats', [seat]]
+  ]
+  t.equal(logOf(replicas.records[0]!.versions)[0]!.fingerprint, hash32(Buffer.from(JSON.stringify(steps)), 0))
+  replicas.change(booking(seat), 1, 2)
+  replicas.change(booking(sameSeat, 'b8'), 1, 2)
+  replicas.change(booking(sameSeat, 'b8'), 2, 0, { needsShortFingerprint: true })
+  t.strictSame(replicas.read(), { booked: 2, seats: [seat] })
 })

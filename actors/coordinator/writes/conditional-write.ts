@@ -8,7 +8,7 @@ import { hasValue, shownVersions } from '../../../model/mergeable/folded.ts'
 import { assignmentOf, isRemoval, type Mutation, mutationOf, mutationType } from '../../../model/mergeable/mutation.ts'
 import { emptySiblings, newest, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
-import { wireOfAnyIds } from '../../../model/wire-version.ts'
+import { wireOfAnyIds, wireOfMemberOrder } from '../../../model/wire-version.ts'
 import { emptyValueOf } from '../../vnode/writes/value-update.ts'
 import type { WriteCondition } from '../../vnode/writes/write-condition.ts'
 import { startRead } from '../reads/client-read.ts'
@@ -139,6 +139,7 @@ export function changeValue(
       mutation,
       known,
       hasEarlierHosts: state.ring!.wire < wireOfAnyIds,
+      needsShortFingerprint: state.ring!.wire < wireOfMemberOrder,
       keepsExpiry: ttlSeconds === keepTtl,
       isRestore
     }
