@@ -53,15 +53,38 @@ t.test('metrics: odd labels and numbers → the exact text, with histograms last
   ])
 })
 
-t.test('metrics: a name that Prometheus refuses → an error that quotes it; a number as a label → its text', async t => {
-  const textOf = (name: string, labels: object): Promise<string> => {
-    const metrics = new MetricRegistry()
-    metrics.gauge(name, 'G', labels as Record<string, string>).set(1)
-    return prometheusText([metrics.snapshot()])
-  }
-  await t.rejects(textOf('queue-depth', {}), /"carillon_queue-depth" is no name/)
-  await t.rejects(textOf('depth', { 'queue:name': 'a' }), /"queue:name" is no name/)
-  t.match(await textOf('depth', { shard: 7 }), 'carillon_depth{shard="7"} 1')
+t.test('metrics: invalid names and values → corrected or left out, with one warning each; the others stay', async t => {
+  const warnings = t.capture(process, 'emitWarning')
+  const [one, other] = [new MetricRegistry(), new MetricRegistry()]
+  one.histogram('mail.seconds', 'H', [], { 'to-host': 'a' }).record(2)
+  one.gauge('queue-depth', 'G').set(1)
+  one.gauge('queue_depth', 'G', { shard: 7 as never }).set(2)
+  one.gauge('cores', 'G', { '1st': 'a' }).set('4' as never)
+  one.observe('unset', 'G', () => undefined as never)
+  one.observe('rooms', 'G', () => undefined as never)
+  other.observe('rooms', 'G', () => 3)
+  const page = () => prometheusText([one.snapshot(), other.snapshot()], { 'data.center': 'x' }, '')
+  const text = await page()
+  t.same(
+    text.split('\n').filter(line => !/^(# HELP|$)/.test(line)),
+    [
+      '# TYPE queue_depth gauge',
+      'queue_depth{shard="7",data_center="x"} 2',
+      '# TYPE cores gauge',
+      'cores{_1st="a",data_center="x"} 4',
+      '# TYPE rooms gauge',
+      'rooms{data_center="x"} 3',
+      '# TYPE mail_seconds histogram',
+      'mail_seconds_bucket{data_center="x",to_host="a",le="+Inf"} 1',
+      'mail_seconds_sum{data_center="x",to_host="a"} 2',
+      'mail_seconds_count{data_center="x",to_host="a"} 1'
+    ]
+  )
+  t.equal(await page(), text)
+  t.same(
+    warnings().map(({ args }) => /"(.*)"/.exec(String(args[0]))![1]),
+    ['to-host', '1st', 'unset', 'rooms', 'data.center', 'queue-depth', 'mail.seconds']
+  )
 })
 
 t.test('metrics: gauges of two threads → combined as each declares: sum, maximum or minimum', async t => {
