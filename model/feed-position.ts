@@ -32,7 +32,7 @@ const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
 const placeSeed = 0x0fee_d002
-const charactersMax = 64 * 1024
+export const positionCharactersMax = 64 * 1024
 const pattern = /^[A-Za-z0-9_-]+$/
 const ofOtherBucket = refused('belongs to another bucket')
 const ofOtherCluster = refused('belongs to another bucket or cluster')
@@ -70,7 +70,7 @@ export function encodePosition({ marks, snapshot, recent }: FeedPosition, place:
 
 /** Decodes a consumer's token. @returns a fault for anything that `encodePosition` did not produce for this place */
 export function decodePosition(token: string, place: string): FeedPosition | Fault {
-  if (token.length > charactersMax || !pattern.test(token)) return refused('was not issued by a host')
+  if (token.length > positionCharactersMax || !pattern.test(token)) return refused('was not issued by a host')
   const bytes = Buffer.from(token, 'base64url')
   const end = bytes.length - checksumBytes
   if (end < 2 + placeBytes || bytes.toString('base64url') !== token) return refused('is truncated')

@@ -49,6 +49,11 @@ export interface BucketPorts {
   readonly feeds: FeedCore
   readonly groupMembers: GroupMembers
   wallMs(): number
+  /**
+   * After the machine has slept, `wallMs` is behind until a host has told the time. Undefined if it is the machine's own clock.
+   * @returns undefined if there is nothing to wait for; the promise may reject with a `StoreError`
+   */
+  readonly untilTimeKnown?: ((timeoutMs: number, signal?: AbortSignal) => Promise<void> | undefined) | undefined
   nowMs(): number
   random(): number
   pause(ms: number): Promise<void>
@@ -71,6 +76,8 @@ export interface BucketPorts {
   /** See `Bucket.withWinningDeletes`. */
   readonly deletesHide?: DeletesHide
   pairBytesMax(): number
+  /** A size that no host takes more than. It is above `pairBytesMax` if the program has chosen a lower limit for its values. */
+  hostsPairBytesMax(): number
   readonly inFlightMax: number
 }
 

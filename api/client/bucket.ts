@@ -28,7 +28,18 @@ import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './feeds/change-feed.ts'
 import type { Cleared, ClearOptions } from './calls/clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
-import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './values/found.ts'
+import {
+  foundOf,
+  mayExpire,
+  readingOf,
+  storedOf,
+  versionOf,
+  type Found,
+  type Reading,
+  type Stored,
+  type Version
+} from './values/found.ts'
+import { withKeptType } from './values/kept-type.ts'
 import type { CallKind, KeyLine } from './calls/key-line.ts'
 import { checkedListing, type Entry, listedEntries, listedKeys } from './calls/listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './values/merge-function.ts'
@@ -116,18 +127,20 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     if (this.#ports.resolvers.isAny) return this.#getMerged(name, copyOfKey(key), options)
     // The usual read awaits a single promise.
     const got = await (options === undefined ? this.#askPlainly(name) : this.#ask(name, options))
-    return this.#found(name, got, readingOf(got, this.#ports.wallMs()))
+    const reading = this.#reading(got, options)
+    return this.#found(name, got, 'versions' in reading ? reading : await reading)
   }
 
   /** Whether the key has a value. It costs as much as `get`, but decodes nothing. @throws {StoreError} */
   async has(key: StoreKey, options?: ReadOptions): Promise<boolean> {
-    return readingOf(await this.#ask(keyIn(this.name, key), options), this.#ports.wallMs()).versions.length > 0
+    const got = await this.#ask(keyIn(this.name, key), options)
+    return (await this.#reading(got, options)).versions.length > 0
   }
 
   /** The value's bytes as stored, regardless of the bucket's codec. @throws {StoreError} */
   async getBytes(key: StoreKey, options?: ReadOptions): Promise<Found<Uint8Array> | undefined> {
     const got = await this.#ask(keyIn(this.name, key), options)
-    return foundOf(got, readingOf(got, this.#ports.wallMs()), rawBytes)
+    return foundOf(got, await this.#reading(got, options), rawBytes)
   }
 
   /**
@@ -207,7 +220,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       if (deletesHide === undefined) return deleting
       return leavingTombstone(
         deleting,
-        async () => readingOf(await core.get(name, noOptions, timeoutMs, traceparent), this.#ports.wallMs()),
+        async () => this.#reading(await core.get(name, noOptions, timeoutMs, traceparent), { timeoutMs }),
         context => core.delete({ key: name, context, ifMatch: '' }, quorum, timeoutMs, traceparent)
       )
     }
@@ -316,8 +329,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const { prefix = '', timeoutMs = mergeTimeoutMsDefault, signal } = options
     wholeNumber('timeoutMs', timeoutMs, 1, mergeTimeoutMsMax)
     const { resolvers, inFlightMax } = this.#ports
-    const bytesOf = (key: StoreKey) => (value: T) => {
-      const { bytes } = this.#codec.encode(value)
+    const bytesOf = (key: StoreKey, found: Found<T>) => (value: T) => {
+      const { bytes } = this.#inTypeOf(found.siblings, value, this.#codec.encode(value))
       this.#checkSize(keyIn(this.name, key), bytes)
       return bytes
     }
@@ -327,7 +340,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         if (found === undefined || found.siblings.length < 2) continue
         checkAbort(signal)
         const values = found.siblings.map(({ value }) => value)
-        yield await trialOf(resolvers.calls, merge as MergeSource<never>, key, values, timeoutMs, bytesOf(key))
+        yield await trialOf(resolvers.calls, merge as MergeSource<never>, key, values, timeoutMs, bytesOf(key, found))
       }
     }
   }
@@ -435,6 +448,15 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     return properties
   }
 
+  /** What a reply shows now. If that depends on the time and the machine has slept, a host has to tell the time first. */
+  #reading(got: Got, options: CallOptions | undefined): Reading | Promise<Reading> {
+    const ports = this.#ports
+    const reading = readingOf(got, ports.wallMs())
+    if (!mayExpire(reading)) return reading
+    const known = ports.untilTimeKnown?.(options?.timeoutMs ?? ports.timeoutMs, options?.signal)
+    return known?.then(() => readingOf(got, ports.wallMs())) ?? reading
+  }
+
   #found(key: Key, got: Got, reading: Reading): Found<T> | undefined {
     const doubtful: string[] = []
     const found = foundOf(got, withoutDeleted(reading, got, this.#ports.deletesHide), this.#codec, doubtful)
@@ -452,6 +474,11 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       doubtful.check(key, ifMatchOf(options.ifMatch), encoded)
     }
     return encoded
+  }
+
+  /** Gives a value the content type of those that it was made from. A program's own codec chooses the type itself. */
+  #inTypeOf(read: readonly Version<T>[], value: T, encoded: EncodedValue): EncodedValue {
+    return this.#codec instanceof JsonCodec ? withKeptType(value, encoded, read) : encoded
   }
 
   /** A read from the cache takes effect at once, so it needs no place in the line of an idle key. */
@@ -479,8 +506,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   #getMerged(name: Key, key: StoreKey, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
     const taken = options && { ...options }
-    return this.#ask(name, options, (got, line) => {
-      const found = this.#found(name, got, readingOf(got, this.#ports.wallMs()))
+    return this.#ask(name, options, async (got, line) => {
+      const found = this.#found(name, got, await this.#reading(got, taken))
       if (found === undefined || found.siblings.length < 2) return found
       checkAbort(taken?.signal)
       return this.#ports.order.callBack(line, () => this.#merged(key, got, found, taken))
@@ -492,7 +519,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const name = keyIn(this.name, key)
     const got = await this.#ask(name, { ...options, receipt: true })
     const receipt = options?.receipt === true ? got.receipt : undefined
-    return { got, found: this.#found(name, { ...got, receipt }, readingOf(got, this.#ports.wallMs())) }
+    return { got, found: this.#found(name, { ...got, receipt }, await this.#reading(got, options)) }
   }
 
   #merged(key: StoreKey, got: Got, found: Found<T>, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
@@ -503,7 +530,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       const { view } = this.#ports.core
       const knowsKeep = view === undefined || wireOfAll(hostsOfAll(view)) >= wireOfSetsAndLocks
       if (ttl === undefined || (ttl !== 0 && !knowsKeep)) return false
-      await this.put(key, value, { context, ifMatch: etag, ttl, timeoutMs })
+      const [name, terms] = [keyIn(this.name, key), { context, ifMatch: etag, ttl, timeoutMs }]
+      await this.#write(name, this.#inTypeOf(siblings, value, this.#encoded(name, value, terms)), terms, optionNames.put, 'put')
       return true
     }
     const read = async () => {
@@ -555,10 +583,14 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const { core, cached, pause, random, nowMs, resolvers } = this.#ports
     const codec = this.#codec
     let doubtful: string[] = []
+    let shown: readonly Version<T>[] = []
     return {
       read: async options => {
         doubtful = []
+        shown = []
         const got = await ((options === noOptions ? cached?.get(key) : undefined) ?? core.get(key, options, timeoutMs))
+        // The program's function may ask for the time too, even if the value does not expire.
+        await this.#ports.untilTimeKnown?.(timeoutMs)
         return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
       staysDeleted: got => this.#ports.deletesHide === 'all' && deletesIn(got).length > 0,
@@ -567,11 +599,14 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         if (resolver === undefined) return undefined
         return async values => (await resolvers.calls.call(resolver.source, values, resolver.timeoutMs)) as T
       },
-      valuesOf: ({ versions }) => versions.map(version => valueOf(version, codec, doubtful)),
+      valuesOf: ({ versions }) => {
+        shown = versions.map(version => versionOf(version, codec, doubtful))
+        return shown.map(({ value }) => value)
+      },
       write: async (value, { context }, ifMatch) => {
         const encoded = ownBytesOf(codec, value)
         if (codec instanceof JsonCodec) codec.checkNumbers(encoded, doubtful)
-        const { bytes, contentType } = encoded
+        const { bytes, contentType } = this.#inTypeOf(shown, value, encoded)
         this.#checkSize(key, bytes)
         const mode = ifMatch === '' ? 'create' : 'put'
         const written = await core.put(

@@ -10,6 +10,7 @@ import { inboxPrefixOf, loginIn } from '../../bus/nats/nats-login.ts'
 import { clientThread, prefixedThread, subjectScheme, userThread } from '../../bus/subjects/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import { type Cancellable, pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { abortable } from './calls/abort.ts'
@@ -18,7 +19,8 @@ import { timeoutAfter } from './requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf, shortageError } from './errors.ts'
 import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
-import { HostsTime, RingSource } from './connection/ring-source.ts'
+import { HostsTime } from './connection/hosts-time.ts'
+import { RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store, type StorePorts } from './store.ts'
@@ -210,7 +212,9 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     core,
     clock: systemClock,
     wallMs: () => time.wallMs(),
+    untilTimeKnown: (timeoutMs, signal) => time.untilKnown(timeoutMs, signal),
     pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
+    hostsPairBytesMax: () => connection.pairBytesMax ?? limits.pairBytesCeiling,
     random: Math.random,
     admin: (name, request, timeoutMs, signal) => connection.admin(name, request, timeoutMs, signal),
     watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
@@ -218,6 +222,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
       unfollow?.()
       place.closed?.()
       source.close()
+      time.close()
       await core.close()
       await connection.close()
     }

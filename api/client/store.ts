@@ -56,8 +56,11 @@ export interface StorePorts {
   readonly opening?: string
   /** The hosts' wall clock; default: that of `clock`. */
   wallMs?(): number
+  readonly untilTimeKnown?: BucketPorts['untilTimeKnown']
   /** The hosts' limit on key and value together, which replaces that of the settings; undefined if there is none. */
   pairBytesMax?(): number | undefined
+  /** See `BucketPorts`. Default: the limit on key and value. */
+  readonly hostsPairBytesMax?: () => number
   random(): number
   /** What the ids of its jobs begin with: see `idSource`. Default: random. */
   readonly unique?: string
@@ -143,6 +146,7 @@ export class Store implements Session {
       feeds: core,
       groupMembers: new Set(),
       wallMs: () => this.wallMs(),
+      untilTimeKnown: ports.untilTimeKnown,
       nowMs: () => clock.now(),
       random: () => ports.random(),
       pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
@@ -161,6 +165,7 @@ export class Store implements Session {
       resolvers: this.#resolvers,
       timeoutMs: settings.timeoutMs,
       pairBytesMax,
+      hostsPairBytesMax: ports.hostsPairBytesMax ?? pairBytesMax,
       inFlightMax: settings.inFlightMax
     }
     this.#forJobs = {

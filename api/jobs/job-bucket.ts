@@ -118,6 +118,8 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
       // Workers change the record too. A slow function would never get past the renewals of a lease.
       if (last === undefined || last.before !== record.value)
         last = await ports.order.callBack(line, () => resultOf(change, record.value))
+      // The machine may have slept while the function ran.
+      await ports.untilTimeKnown?.(options.timeoutMs ?? ports.timeoutMs)
       return last.json === undefined
         ? undefined
         : fitting(key, updated(record, last.json, last.orders, records.now()), ports.pairBytesMax())

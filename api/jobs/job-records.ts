@@ -14,12 +14,14 @@ import type { TypedValue } from '../../model/versions/value-coding.ts'
 import type { BucketPorts } from '../client/bucket-ports.ts'
 import { badRequest, errorOf, StorageFull, StoreError, Unavailable } from '../client/errors.ts'
 import { readingOf } from '../client/values/found.ts'
+import { keptJsonType } from '../client/values/kept-type.ts'
 import type { PutOf } from '../client/store-core.ts'
 import { hasChanged, pauseMsOf, updateAttemptsDefault } from '../client/calls/update.ts'
 import { jsonType } from '../json-value.ts'
 import { etagOf } from '../reading.ts'
 
-export interface RecordPorts extends Pick<BucketPorts, 'core' | 'wallMs' | 'nowMs' | 'random' | 'pause' | 'timeoutMs'> {
+export interface RecordPorts
+  extends Pick<BucketPorts, 'core' | 'wallMs' | 'untilTimeKnown' | 'nowMs' | 'random' | 'pause' | 'timeoutMs'> {
   /** See `idSource`. */
   newId(): string
 }
@@ -31,6 +33,8 @@ export interface KnownRecord {
   readonly etag: string
   /** Why the record must not be written: the key has a value that is not JSON, or its bucket is not consistent. */
   readonly misfit?: 'value' | 'bucket'
+  /** The content type that its next version gets. Default: plain JSON. */
+  readonly contentType?: string | undefined
   /** Set if it was read, and has no jobs. It may then lack the envelope. */
   readonly stored?: TypedValue
 }
@@ -117,12 +121,14 @@ export class JobRecords {
       undefined,
       this.#isBookkeeping
     )
+    await this.#ports.untilTimeKnown?.(timeoutMs)
     const { versions, context } = readingOf(got, this.#ports.wallMs())
     if (versions.length === 0) return { record: emptyRecord, etag: '' }
     const [record, etag] = [recordOrValueIn(versions[0]!.value), etagOf(got.siblings)]
     if (record === undefined) return { record: emptyRecord, etag, misfit: 'value' }
     if (!isDecided(context!)) return { record, etag, misfit: 'bucket' }
-    return hasWork(record) ? { record, etag } : { record, etag, stored: versions[0]! }
+    const contentType = keptJsonType(versions[0]!.contentType)
+    return hasWork(record) ? { record, etag, contentType } : { record, etag, contentType, stored: versions[0]! }
   }
 
   /** As `commit`. A key that is likely to be new is reserved without a read, since a reservation shows that it was. */
@@ -149,6 +155,7 @@ export class JobRecords {
     let known = terms.known ?? (await this.read(key, timeoutMs).catch(asRefusal))
     for (let attempts = 1; ; attempts++) {
       if (known.misfit !== undefined) asRefusal(misfitError(this.bucket, key, known.misfit))
+      await this.#ports.untilTimeKnown?.(timeoutMs)
       const record = await edit(known.record, known.etag)
       if (record === undefined) return { ...known, written: undefined, attempts }
       const startedMs = this.#ports.nowMs()
@@ -162,8 +169,9 @@ export class JobRecords {
           await Promise.all(writes).catch(asRefusal)
         }
         terms.onSend?.()
-        const written = await this.#swap(key, known.record, record, etag, terms.leftMs?.() ?? timeoutMs)
-        const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
+        const contentType = record.value === undefined ? undefined : known.contentType
+        const written = await this.#swap(key, known.record, { record, contentType }, etag, terms.leftMs?.() ?? timeoutMs)
+        const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), contentType, written, attempts }
         const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
         this.onCommit(key, committed, displaced)
         const dropped = displaced.filter(pointer => pointer !== terms.ownPointer)
@@ -191,9 +199,10 @@ export class JobRecords {
   }
 
   /** Makes every commit on this ETag fail. An empty record is deleted. A value without jobs keeps its form and expiry. */
-  async fence(key: string, { record, etag, misfit, stored }: KnownRecord): Promise<void> {
+  async fence(key: string, known: KnownRecord): Promise<void> {
+    const { record, etag, misfit } = known
     if (misfit !== undefined || etag === '') return
-    await this.#swap(key, record, record, etag, this.#ports.timeoutMs, stored).catch((error: unknown) => {
+    await this.#swap(key, record, known, etag, this.#ports.timeoutMs).catch((error: unknown) => {
       if (!hasChanged(error)) throw error
     })
   }
@@ -227,14 +236,13 @@ export class JobRecords {
     return this.fence(key, { record: emptyRecord, etag }).catch(() => {})
   }
 
-  /** @param stored what to write instead of the envelope of `record` */
+  /** If the new version has `stored`, that is written instead of the envelope of its record. */
   #swap(
     key: string,
     before: JobRecord,
-    record: JobRecord,
+    { record, contentType = jsonType, stored }: Omit<KnownRecord, 'etag'>,
     etag: string,
-    timeoutMs: number,
-    stored?: TypedValue
+    timeoutMs: number
   ): Promise<Written> {
     const { core } = this.#ports
     if (etag === '') return this.#create(key, record, timeoutMs)
@@ -248,7 +256,11 @@ export class JobRecords {
         timeoutMs
       )
     const put = putOf(this.bucket, key, value, 'put', etag, isMarked)
-    return core.put(stored ? { ...put, contentType: stored.contentType, ttlSeconds: keepTtl } : put, noOptions, timeoutMs)
+    return core.put(
+      stored ? { ...put, contentType: stored.contentType, ttlSeconds: keepTtl } : { ...put, contentType },
+      noOptions,
+      timeoutMs
+    )
   }
 
   /** A read of a missing key does not show that its bucket was dropped, but this write does. */

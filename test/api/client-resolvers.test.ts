@@ -130,3 +130,18 @@ t.test('trial: functions in modules → what they return; one that never ends is
   t.ok(cluster.requests.every(({ request }) => request.kind === 'get'))
   await store.close()
 })
+
+t.test('resolver: concurrent texts, merged by a read or an update → the result is text of the same type', async t => {
+  const { store, run } = await rigWithSiblings([])
+  store.resolver<string>('cart', lists => lists.toSorted().join(','))
+  const carts = store.bucket<string>('carts')
+  for (const [key, merge] of Object.entries({
+    read: () => carts.get('read'),
+    updated: () => carts.update('updated', all => all)
+  })) {
+    for (const item of ['tea', 'rice']) await run(carts.putBytes(key, Buffer.from(item), { contentType: 'text/csv' }))
+    await run<unknown>(merge())
+    fits(t, (await run(carts.get(key)))?.siblings, [{ value: 'rice,tea', contentType: 'text/csv' }])
+  }
+  await store.close()
+})

@@ -63,6 +63,18 @@ t.test('client: no host takes admin requests yet → one waits and arrives once,
   t.same([await waiting, heard], [true, [{ bucket: 'waits' }]])
 })
 
+t.test('client: an admin request, such as a listing, exceeds a message → too_large and refused, with the limit', async t => {
+  const client = await clientOf(t, (await natsServerFor(t)).url)
+  const limit = 1024 * 1024
+  // The second one exceeds it only with its headers.
+  for (const length of [2 * limit, limit - 20])
+    await rejectsWith(t, client.admin('keys', { prefix: 'x'.repeat(length) }, 60_000), {
+      code: 'too_large',
+      outcome: 'refused',
+      fault: { limit }
+    })
+})
+
 t.test('client: each lookup takes longer than any attempt may → it reconnects, and lookups do not pile up', async t => {
   const server = await natsServerFor(t)
   let first: Socket | undefined

@@ -194,3 +194,38 @@ t.test(
     )
   }
 )
+
+t.test('update: values that others stored → the content type stays if it can hold the new value', async t => {
+  const { store, run } = storeRig()
+  const bucket = store.bucket('b')
+  const cases: readonly (readonly [string, string, unknown, string, string])[] = [
+    ['text/csv', 'a,b', 'a,"c"', 'text/csv', 'a,"c"'],
+    ['text/plain; charset=us-ascii', 'tea', 'milk', 'text/plain; charset=us-ascii', 'milk'],
+    ['text/plain; charset="latin1"', 'tea', 'café', 'text/plain; charset=utf-8', 'café'],
+    ['application/geo+json', '{"x":1}', { x: 2 }, 'application/geo+json', '{"x":2}'],
+    ['image/png', 'abc', Buffer.from('def'), 'image/png', 'def'],
+    ['application/json', '"a"', 'b', 'application/json', '"b"'],
+    ['text/plain', 'tea', { cups: 1 }, 'application/json', '{"cups":1}'],
+    ['text/plain', 'tea', '\ud83d', 'application/json', '"\\ud83d"'],
+    ['image/png', 'abc', 'gone', 'application/json', '"gone"'],
+    ['application/geo+json', '{"x":1}', Buffer.from('def'), 'application/octet-stream', 'def']
+  ]
+  for (const [contentType, before, value, ...after] of cases) {
+    await run(bucket.delete('k'))
+    await run(bucket.putBytes('k', Buffer.from(before), { contentType }))
+    await run(bucket.update('k', () => value))
+    const [stored] = (await run(bucket.getBytes('k')))!.siblings
+    t.same([stored!.contentType, Buffer.from(stored!.value).toString()], after)
+  }
+  await store.close()
+})
+
+t.test('update: the bucket has a codec → that chooses the content type', async t => {
+  const { store, run } = storeRig()
+  const codec = { encode: (text: string) => ({ bytes: Buffer.from(text), contentType: 'text/x-new' }), decode: () => 'old' }
+  const bucket = store.bucket('b', { codec })
+  await run(bucket.putBytes('k', Buffer.from('old'), { contentType: 'text/x-old' }))
+  await run(bucket.update('k', () => 'new'))
+  t.equal((await run(bucket.get('k')))?.siblings[0]!.contentType, 'text/x-new')
+  await store.close()
+})

@@ -163,3 +163,15 @@ for (const state of ['reserved', 'deleted while its job runs'])
     await plain.set('p', bare)
     fits(t, await plain.clear(), { deleted: 0 })
   })
+
+t.test('jobs: a value with a JSON type of its own → an update and a worker keep that type', async t => {
+  const { parcels, plain, set, startJob } = await parcelRig(t)
+  const contentType = 'application/vnd.parcel+json'
+  await set('p')
+  await parcels.delete('p')
+  await plain.setBytes('p', Buffer.from('"ordered"'), { contentType })
+  await set('p')
+  ;(await startJob())()
+  await until('the job has ended', async () => (await parcels.jobsOf('p')).length === 0)
+  fits(t, (await parcels.get('p'))?.siblings, [{ value: 'packed', contentType }])
+})

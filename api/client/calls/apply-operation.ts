@@ -1,11 +1,12 @@
-import type { Key } from '../../../model/key.ts'
+import { fault } from '../../../model/fault.ts'
+import { type Key, keyLengthOf } from '../../../model/key.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { stringifyWithBigints } from '../../json-numbers.ts'
 import type { BucketPorts } from '../bucket-ports.ts'
-import { badRequest, StoreError } from '../errors.ts'
+import { badRequest, errorOf, StoreError } from '../errors.ts'
 import { type Stored, storedOf } from '../values/found.ts'
 import type { CallKind } from './key-line.ts'
-import { checkContent, warnOfLostMembers } from '../values/lost-content.ts'
+import { checkContent, warnOfLostMembers, warnOfNulls } from '../values/lost-content.ts'
 import { optionNames, timeoutOf, traceparentOf, type Ttl, ttlOf, type WriteOptions, writeQuorum } from '../operation-options.ts'
 
 /** A change to a counter, set, map, register or flag. In a map, each argument names the fields. */
@@ -48,13 +49,9 @@ export async function applyOperation(
 ): Promise<AppliedValue> {
   const quorum = writeQuorum(options, optionNames.apply)
   const timeoutMs = timeoutOf(options?.timeoutMs, ports.timeoutMs)
-  const text = stringifyWithBigints(operation)
-  if (text === undefined) throw badRequest('the operation is undefined: use an object such as { increment: 1 }')
-  for (const [name, argument] of Object.entries(operation ?? {})) checkContent(`the argument of ${name}`, argument)
-  warnOfLostMembers(operation, text)
   const put = {
     key,
-    value: Buffer.from(text, 'utf8'),
+    value: bytesOf(key, operation, ports.hostsPairBytesMax()),
     contentType: mutationType,
     context: undefined,
     mode: 'put',
@@ -76,6 +73,27 @@ export async function applyOperation(
     }
   }
   return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window, put.value.length)
+}
+
+/** @param limit on key and operation together @throws {StoreError} */
+function bytesOf(key: Key, operation: ValueOperation, limit: number): Uint8Array {
+  let text: string | undefined
+  try {
+    text = stringifyWithBigints(operation)
+  } catch (error) {
+    throw badRequest(`the operation has no JSON form: ${(error as Error).message}`)
+  }
+  if (text === undefined) throw badRequest('the operation is undefined: use an object such as { increment: 1 }')
+  for (const [name, argument] of Object.entries(operation ?? {})) checkContent(`the argument of ${name}`, argument)
+  const bytes = Buffer.from(text, 'utf8')
+  const size = keyLengthOf(key) + bytes.length
+  if (size > limit) {
+    const detail = `key and operation are ${size} bytes, over the limit of ${limit}: split the operation, or use several keys`
+    throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+  }
+  warnOfLostMembers(operation, text)
+  warnOfNulls(operation, text)
+  return bytes
 }
 
 /** Increments and additions give the same value in any order. Two concurrent removals may leave no key in place of an empty one. */

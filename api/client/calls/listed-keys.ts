@@ -91,6 +91,7 @@ export async function* listedEntries<T>(
   const { keysAs = 'text', timeoutMs, signal } = options
   let left = options.limit ?? Number.POSITIVE_INFINITY
   for await (const page of listedPages(ports, bucket, options, true)) {
+    await ports.untilTimeKnown?.(pageTimeoutOf(ports, options), signal)
     const nowMs = ports.wallMs()
     const listed = pairsIn(page, bucket).map(({ key, siblings }) => ({ key, read: readOf(siblings, page, nowMs, reader) }))
     const level = (page.listed ?? page.records) === undefined ? 'quorum' : page.read_level

@@ -1,7 +1,6 @@
 import { isServing, type RingView } from '../../../actors/ring/ring-view.ts'
 import { isToken } from '../../../bus/bus.ts'
 import { backoffMs } from '../../../model/backoff.ts'
-import { betterReading, type ClockReading, clockReading } from '../../../model/membership/clock-offset.ts'
 import { fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
@@ -43,44 +42,6 @@ export function ringOfJson(bytes: Uint8Array): RingView {
 
 function noRing(why: string): StoreError {
   return errorOf(fault('unavailable', `the cluster returned an invalid ring (${why}): check that it runs a compatible version`))
-}
-
-/** The client's wall clock has jumped if it moves this far against its monotonic clock. */
-const jumpMsMin = 1_000
-
-/** The hosts' wall clock, by which values expire. Each reply with the ring sets it, and the monotonic clock advances it. */
-export class HostsTime {
-  readonly #clock: Clock
-  readonly #onJump: () => void
-  /** The hosts' wall clock against this client's monotonic one. */
-  #reading: ClockReading | undefined
-  #ownOffsetMs = 0
-
-  /** @param onJump called if the client's clock has jumped. Its machine may have been asleep, so ask a host again */
-  constructor(clock: Clock, onJump: () => void) {
-    this.#clock = clock
-    this.#onJump = onJump
-  }
-
-  /** @param wallMs the time in a reply; not a positive number if the host's release sends none */
-  heard(wallMs: number, tookMs: number): void {
-    if (!Number.isFinite(wallMs) || wallMs <= 0) return
-    const nowMs = this.#clock.now()
-    this.#reading = betterReading(this.#reading, clockReading(wallMs, nowMs, tookMs, nowMs))
-    this.#ownOffsetMs = this.#clock.wallMs() - nowMs
-  }
-
-  /** Milliseconds since 1970; the client's own clock until a host has sent its time. */
-  wallMs(): number {
-    const ownMs = this.#clock.wallMs()
-    if (this.#reading === undefined) return ownMs
-    const nowMs = this.#clock.now()
-    if (Math.abs(ownMs - nowMs - this.#ownOffsetMs) > jumpMsMin) {
-      this.#ownOffsetMs = ownMs - nowMs
-      this.#onJump()
-    }
-    return Math.round(nowMs + this.#reading.offsetMs)
-  }
 }
 
 /**

@@ -6,7 +6,9 @@ import type { NatsLogin } from '../../../bus/nats/nats-login.ts'
 import { natsTls, type TlsMaterial } from '../../../bus/nats/nats-tls.ts'
 import { realWallMs } from '../../../bus/real-time.ts'
 import { SilenceWatch } from '../../../bus/nats/silence-watch.ts'
+import { fault } from '../../../model/fault.ts'
 import { systemClock } from '../../../runtime/time/system-clock.ts'
+import { errorOf } from '../errors.ts'
 import { timeoutAfter } from '../requests/blocked-time.ts'
 import { withHeaders } from '../../../bus/nats/nats-wire.ts'
 
@@ -23,6 +25,8 @@ const pingsUnansweredMax = 2
 const checksUnansweredMax = 3
 /** The library's own timeout comes this much later than ours, since it would pass a reply that waits for a blocked program. */
 const blockedMsMax = 60_000
+/** What NATS puts around the lines of headers. */
+const headerFrameBytes = 'NATS/1.0\r\n\r\n'.length
 
 /** Why a connection ended. */
 export type ConnectionEnd = 'connection-lost' | 'server-silent'
@@ -112,6 +116,12 @@ export class ServerConnection {
   }
 
   async request(subject: string, payload: Uint8Array, timeoutMs: number, headers = ''): Promise<Msg> {
+    const size = payload.length + (headers === '' ? 0 : headerFrameBytes + headers.length)
+    const limit = this.#nc.info?.max_payload ?? size
+    if (size > limit) {
+      const detail = `the request on ${subject} is ${size} bytes, over the limit of ${limit} for a message: make it smaller`
+      throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+    }
     this.#silence?.sent()
     const reply = new Promise<Msg>((resolve, reject) => {
       const timer = timeoutAfter(systemClock, timeoutMs, () => reject(new errors.TimeoutError()))

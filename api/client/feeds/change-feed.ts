@@ -12,6 +12,7 @@ import { encodeContext } from '../../../model/causal-context.ts'
 import { keyBytesOf } from '../../../model/key.ts'
 import { contextForClient } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
+import { positionCharactersMax } from '../../../model/feed-position.ts'
 import { limits } from '../../../model/limits.ts'
 import { textOfKey } from '../../key-text.ts'
 import { abortable, type AbortOptions, checkAbort, onAbort, signalOf } from '../calls/abort.ts'
@@ -345,6 +346,10 @@ function checkOptions(options: ChangesOptions): void {
   signalOf(options)
   const { since = '', prefix = '', group, start, handlerTimeoutMs, onGap, onCurrent } = options
   if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
+  if (since.length > positionCharactersMax)
+    throw badRequest(
+      `since has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
+    )
   if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
     throw badRequest(`prefix has to be a text of at most ${limits.keyBytesMax} bytes`)
   for (const callback of [onGap, onCurrent])

@@ -73,6 +73,11 @@ export function readingOf(got: Got, nowMs: number): Reading {
   return { versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown, context: contextForClient(siblings) }
 }
 
+/** Whether the reading could be another one at a later time. */
+export function mayExpire({ versions }: Reading): boolean {
+  return versions.some(({ expiresMs }) => expiresMs !== 0)
+}
+
 /**
  * @param doubtful collects the JSON of each value in which a number may have been rounded
  * @returns undefined if there is no visible value
