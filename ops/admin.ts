@@ -218,14 +218,20 @@ export class Admin {
 
   /** What every host reports about its machine, connections, crashes and pending hints. */
   async checkup(access: Access = fullAccess, ageMs = 0): Promise<CheckupShown> {
-    const checkup = await this.#checkups.get(
-      async () => checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs()),
-      ageMs
-    )
+    const [checkup, expiring] = await Promise.all([
+      this.#checkups.get(async () => checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs()), ageMs),
+      this.users.expiring(this.#surveyMs).catch(() => undefined)
+    ])
+    const users = expiring?.map(each => (access.role === 'admin' || access.user === each.user ? each : { expires: each.expires }))
     const holds = (checkup.holds ?? []).map(({ bucket, ...hold }) =>
       bucket === undefined || !knowsBucket(access, bucket) ? hold : { bucket, ...hold }
     )
-    return { ...checkup, holds, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
+    return {
+      ...checkup,
+      holds,
+      expiring_users: users,
+      buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket))
+    }
   }
 
   /** Made only from what the caller may ask for itself. Consoles poll it, so all callers share recent answers of the costly parts. */

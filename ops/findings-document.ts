@@ -48,6 +48,8 @@ const meanings: Readonly<Record<Code, string>> = {
     '[purges or expiry wait](troubleshooting.md#disk-space-is-not-freed), so deleted or expired values take up space',
   restarts: 'an actor has restarted several times, and once recently',
   limited: 'a host has refused requests because of [rate limits](security.md)',
+  user_expires:
+    'the access of a [user](security.md#users-roles-and-grants) expires within 14 days, or expired within the last day',
   clients_uneven: 'most requests [enter at only some hosts](troubleshooting.md#clients-use-only-some-hosts)',
   autoscaler_stuck: 'the [autoscaler](autoscaling.md) cannot do what the load asks for',
   setting_kept: 'a host’s [setting](configuration.md) differs from the stored value, which stays',

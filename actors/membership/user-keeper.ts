@@ -1,5 +1,5 @@
 import { changedUser } from '../../model/access/user-change.ts'
-import { mergeUsers, type UserTable, usersDigest } from '../../model/access/user-table.ts'
+import { mergeUsers, userExpiries, type UserTable, usersDigest } from '../../model/access/user-table.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { wireOfUsers, wireRangeOf } from '../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
@@ -94,6 +94,7 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
       }
       case 'round': {
         saveNext(state, !state.isSaved, context)
+        showExpiry(state, context)
         const other = state.others[Math.floor(context.random() * state.others.length)]
         if (other !== undefined)
           context.signal(userKeeperOf(other.name), { kind: 'user-digest', from: context.host, digest: state.digest })
@@ -110,6 +111,14 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
 function round(context: KeeperContext, knownRevision: string): void {
   subscribeToRing(context, knownRevision)
   context.after(untilNextMs(context.now(), Math.min(roundMs, ringLeaseMs)), { kind: 'round' })
+}
+
+/** It has no label, since every reader of the metrics would learn the user's name. */
+function showExpiry({ table }: State, context: KeeperContext): void {
+  const help =
+    'When the access of the next user expires, or expired within the last day, in seconds since 1970; 0 if there is none'
+  const [first] = userExpiries(table, context.wallMs())
+  context.metrics.gauge('user_expiration_timestamp_seconds', help).set((first?.expiresMs ?? 0) / 1_000)
 }
 
 /**

@@ -27,6 +27,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
   clocks        more than 500 ms apart
   disks         95 %, over high water, or full within a day    85 %, or full within a week
   certificates  expire within 14 days                          within 21 days
+  users                                                        access expires within 14 days
   memory        under 5 % available                            under 10 %; swapped; too many parts
   limits        80 % of open files; under 1 GiB of addresses   60 %, or under 4096 files allowed
   kernel        under 1 GiB left with vm.overcommit_memory=2   net.core.somaxconn below 512

@@ -137,6 +137,7 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
     ['group', ['#/groups', 'Show the groups']],
     ['disk', [`#/host?name=${host}`, 'Show how it fills']],
     ['limited', ['#/log?level=warn', 'Show the log']],
+    ['user_expires', ['#/users', 'Show the users']],
     ['healing', ['#/moves', 'Show healing']],
     ['host_unready', actors],
     ['actor_crashing', actors],

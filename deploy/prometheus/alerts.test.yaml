@@ -21,6 +21,7 @@ tests:
       - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0x80 2x100 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -0.2x180 }
       - { series: 'carillon_certificate_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 2000000x180 }
+      - { series: 'carillon_user_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 0x90 2000000x90 }
       - { series: 'carillon_partitions_at_risk{job="carillon",instance="a"}', values: 256x180 }
       - { series: 'carillon_hosts{job="carillon",instance="a",state="down"}', values: 0x180 }
       - { series: 'carillon_disk_full_seconds{job="carillon",instance="a"}', values: 90000x90 9000000x90 }
@@ -101,6 +102,7 @@ tests:
       - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0+1x180 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -3x180 }
       - { series: 'carillon_certificate_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 500000x180 }
+      - { series: 'carillon_user_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 500000x180 }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 120m
@@ -122,6 +124,7 @@ tests:
           - { labels: '{alertname="CarillonClockApart"}', value: 1 }
           - { labels: '{alertname="CarillonAutoscalerStuck"}', value: 1 }
           - { labels: '{alertname="CarillonCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="CarillonUserExpires"}', value: 1 }
 
   - name: a cluster without reserve, a disk that is full tonight, a slow disk, and a thread that is blocked
     interval: 1m

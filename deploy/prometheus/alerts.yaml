@@ -290,6 +290,14 @@ groups:
           summary: "The certificate of {{ $labels.instance }}, or its authority, expires in {{ $value | humanizeDuration }}"
           do: Replace the certificate files. The host loads them without a restart.
 
+      # An expiry is reported for one more day. Leave this rule out if users often get access for a short time.
+      - alert: CarillonUserExpires
+        expr: min by (job) (carillon_user_expiration_timestamp_seconds > 0) - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The access of a user expires within 14 days, or has just expired
+          do: Run `carillon doctor` as an admin. It names the user, and the command that extends the access.
+
       # For a daily backup. A host that was away knows an earlier one, so the latest of all hosts counts.
       - alert: CarillonBackupOld
         expr: time() - (max by (job) (carillon_backup_last_success_timestamp_seconds) > 0) > 36 * 3600

@@ -62,6 +62,18 @@ export interface User {
   readonly certificatesFromMs?: number
 }
 
+/** An expired user is still reported for this long, since its program may be failing. After that, the expiry counts as intended. */
+const expiredReportedMs = 86_400_000
+
+/** The users whose access will expire or has just expired, the earliest first. */
+export function userExpiries(table: UserTable, nowMs: number): readonly { readonly name: string; readonly expiresMs: number }[] {
+  return Object.entries(table)
+    .flatMap(([name, { rights: { expiresMs = 0 } = {} }]) =>
+      expiresMs > Math.max(0, nowMs - expiredReportedMs) ? { name, expiresMs } : []
+    )
+    .sort((a, b) => a.expiresMs - b.expiresMs)
+}
+
 /** Users that are neither removed nor expired, sorted by name. */
 export function currentUsers(table: UserTable, nowMs: number): readonly User[] {
   const users = Object.entries(table).flatMap(([name, { isRemoved, rights, secret }]) => {

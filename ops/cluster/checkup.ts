@@ -12,6 +12,7 @@ import { limits } from '../../model/limits.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
+import type { ExpiringUser } from '../users/users.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { askVnode } from '../backup/backup.ts'
 import { type BucketShown, bucketShown, type ResizeShown } from '../buckets/buckets.ts'
@@ -88,6 +89,8 @@ export interface CheckupShown {
   readonly buckets: readonly (BucketNeeds & { readonly bucket: string; readonly resizing?: ResizeShown })[]
   /** What holds up purges and expiry. Hosts of 0.6.0 and earlier leave it out. */
   readonly holds?: readonly DeletionHold[]
+  /** The earliest first. Missing if the users could not be read, and from hosts of 0.8.0 and earlier. */
+  readonly expiring_users?: readonly ExpiringUser[] | undefined
 }
 
 const restartedMax = 16

@@ -159,6 +159,16 @@ export const checkRows = {
     cause: 'limits keep one client or bucket from slowing down the others',
     remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
   }),
+  user_expires: checkRow<{ user: string | undefined }>({
+    // Access for a short time is a normal thing to give, so it must not make the doctor fail.
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'hosts refuse all requests of a user whose access has expired',
+    remedy: ({ user }) =>
+      user === undefined
+        ? 'an admin sees who it is with carillon user list, and can extend the access'
+        : `if it is still needed, extend it: carillon user change ${user} --expires 90d`
+  }),
   clients_uneven: checkRow({
     severity: 'warning',
     mayRefuse: false,

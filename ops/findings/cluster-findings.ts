@@ -17,6 +17,7 @@ import { type ProgramFacts, programFindings } from './program-findings.ts'
 import { bucketFindings, lostReasons, riskFindings, zoneFindings } from './quorum-findings.ts'
 import { outlookFindings } from './outlook-findings.ts'
 import { settingFindings } from './setting-findings.ts'
+import { userFindings } from './user-findings.ts'
 
 /**
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
@@ -91,6 +92,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...entryFindings(checkup?.hosts ?? [], about.hosts, ring.replicas),
     ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),
     ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),
+    ...userFindings(checkup?.expiring_users ?? [], nowMs),
     // Without a quorum, neither jobs nor groups can be read.
     ...(lostReasons(ring, about.hosts).length > 0 ? [] : programFindings(programs, about.wire ?? 0)),
     ...(checkup?.hosts ?? []).flatMap(({ host, machine }) =>

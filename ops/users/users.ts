@@ -12,7 +12,7 @@ import { isSameAccess, keptWarnings } from '../../model/access/grant-effect.ts'
 import { type Role, roles } from '../../model/access/role.ts'
 import { restoredRow } from '../../model/access/user-backup.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
-import { mergeUsers, type UserRow, type UserTable, type UserSecret } from '../../model/access/user-table.ts'
+import { mergeUsers, userExpiries, type UserRow, type UserTable, type UserSecret } from '../../model/access/user-table.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { isPointerBucket, lockBucket } from '../../model/key.ts'
@@ -48,6 +48,8 @@ const spreadPauseMs = 20
 const units: Readonly<Record<string, number>> = Object.freeze({ m: 60_000, h: 3_600_000, d: 86_400_000 })
 /** Ten years. */
 const expiryMsMax = 3_650 * 86_400_000
+/** How long before its expiry a user is reported. The alert `CarillonUserExpires` has the same limit. */
+const expiryWarningMs = 14 * 86_400_000
 
 type Question = Extract<UserKeeperMessage, { kind: 'change-user' | 'describe-users' }>
 
@@ -58,6 +60,13 @@ export interface UserShown {
   readonly grants: readonly { readonly bucket: string; readonly prefix: string; readonly read_only: boolean }[]
   /** When access expires; null if it never does. */
   readonly expires: string | null
+}
+
+/** A user whose access expires soon, or has just expired. */
+export interface ExpiringUser {
+  /** Only for an admin, and for the user itself. */
+  readonly user?: string
+  readonly expires: string
 }
 
 /** A user after a change. */
@@ -110,6 +119,16 @@ export class UserAdmin {
     const table = await this.#ask(this.#host, { kind: 'describe-users' })
     const users = Object.entries(table).flatMap(([name, row]) => (row.rights === undefined ? [] : shown(name, row)))
     return { users: users.sort((a, b) => (a.user < b.user ? -1 : 1)) }
+  }
+
+  /** The earliest first. */
+  async expiring(timeoutMs: number): Promise<readonly ExpiringUser[]> {
+    if (this.#isOpen) return []
+    const table = await this.#ask(this.#host, { kind: 'describe-users' }, timeoutMs)
+    const nowMs = realWallMs()
+    return userExpiries(table, nowMs)
+      .filter(({ expiresMs }) => expiresMs < nowMs + expiryWarningMs)
+      .map(({ name, expiresMs }) => ({ user: name, expires: new Date(expiresMs).toISOString() }))
   }
 
   /** @param given the client's request: `user`, `role`, `grants`, `expires` */
@@ -222,8 +241,8 @@ export class UserAdmin {
     return false
   }
 
-  async #ask(host: string, message: WithoutReplyTo<Question>): Promise<UserTable> {
-    const reply = await this.#core.ask<UserKeeperReply>(userKeeperOf(host), message, this.#timeoutMs)
+  async #ask(host: string, message: WithoutReplyTo<Question>, timeoutMs = this.#timeoutMs): Promise<UserTable> {
+    const reply = await this.#core.ask<UserKeeperReply>(userKeeperOf(host), message, timeoutMs)
     if (reply.kind === 'refused') throw errorOf(reply.fault)
     return reply.table
   }

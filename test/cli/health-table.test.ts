@@ -184,6 +184,7 @@ const troubles: Readonly<Record<string, Trouble>> = {
       { restarted: [{ name: 'eraser', restarts: 4, last_crash: { at: new Date().toISOString(), error: 'no' } }] }
     ],
     checkup: {
+      expiring_users: [{ user: 'shop', expires: since }],
       holds: [{ work: 'purge', cause: 'restore', partitions: 1, seconds: 9 }],
       buckets: [{ bucket: 'wide', n: 5, r: 0, w: 0, resizing: { from: [3], filled: 1, hosts: 4, waits_for: ['b'] } }]
     },

@@ -6,11 +6,14 @@ import type { Cluster } from '../../cli/connection/cluster.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { codeParts } from '../../console/model/code-parts.ts'
 import { PermanentFailure } from '../../index.ts'
+import { type Access, fullAccess } from '../../model/access/access.ts'
 import { overruledSettings } from '../../model/kept-settings.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { reasonFindings, reasonOf } from '../../ops/findings/health-table.ts'
 import { programFindings } from '../../ops/findings/program-findings.ts'
+import { MemoryHosts } from '../api/memory-hosts.ts'
 import { stopHosts, TestCluster } from '../cli/test-cluster.ts'
 import { chunksOf, entries, run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
@@ -94,6 +97,17 @@ t.test('a group fails and falls behind → the remedies spare its namesakes of o
   await store.advance(600_000)
   await follow(t, cluster, ...(await advice('group_behind')))
   t.same((await store.admin('groups')).groups.map(({ prefix }) => prefix).sort(), ['', 'us/'])
+})
+
+t.test('the access of a user is about to expire → the remedy extends it', async t => {
+  const hosts = new MemoryHosts({ hosts: ['a'] })
+  t.teardown(() => hosts.close())
+  const cluster = new TestCluster()
+  cluster.admin = async (name, request) => JSON.parse(await adminAnswer(hosts.admin, name, Buffer.from(JSON.stringify(request))))
+  await hosts.admin.users.add({ user: 'till', role: 'reader', expires: '1h' })
+  const advice = async (access: Access) => advised(await hosts.admin.findings(access), 'user_expires')
+  await follow(t, cluster, ...(await advice({ ...fullAccess, role: 'reader' })), ...(await advice(fullAccess)))
+  t.same(await advice(fullAccess), [])
 })
 
 t.test('buckets ask for more hosts than there are → only changes that they accept are advised', async t => {

@@ -13,7 +13,7 @@ import { versionWithRange } from '../../../model/wire-version.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
 import { silentLog } from '../../../runtime/log.ts'
-import { silentMetrics } from '../../../runtime/metrics/metrics.ts'
+import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 import { SeededRandom } from '../../../runtime/random.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 import { hostViewOf, ringViewOf } from '../host-views.ts'
@@ -34,6 +34,7 @@ class KeeperRig {
   readonly saveMs = new Map<string, number>()
   readonly replies: UserKeeperReply[] = []
   readonly crashes: string[] = []
+  readonly metrics = new MetricRegistry()
   readonly #network: MemoryNetwork
   readonly #systems = new Map<string, ActorSystem<unknown>>()
 
@@ -82,7 +83,7 @@ class KeeperRig {
         }
       },
       log: silentLog,
-      metrics: silentMetrics,
+      metrics: this.metrics,
       onCrash: ({ error }) => this.crashes.push(`${name} ${error}`)
     })
     this.#systems.set(name, system)
@@ -225,4 +226,14 @@ t.test('users: a keeper starts → it passes the saved users to the doors, which
   rig.clock.advance(10)
   t.equal(rig.digests(rig.passed)[0], 'd')
   t.end()
+})
+
+t.test('user keeper: a user gets an expiry, and is removed → the metric shows that time, and then 0', async t => {
+  const rig = new KeeperRig()
+  const shownAfter = (change: UserChange) => {
+    rig.change('h1', change)
+    rig.clock.advance(5_000)
+    return rig.metrics.snapshot().find(({ name }) => name === 'user_expiration_timestamp_seconds')?.series[0]?.value
+  }
+  t.same([shownAfter(add), shownAfter({ what: 'change', expiresMs: 9e12 }), shownAfter({ what: 'remove' })], [0, 9e9, 0])
 })
