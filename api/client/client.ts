@@ -211,10 +211,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   const ports: StorePorts = {
     core,
     clock: systemClock,
-    wallMs: () => time.wallMs(),
-    untilTimeKnown: (timeoutMs, signal) => time.untilKnown(timeoutMs, signal),
-    pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
-    hostsPairBytesMax: () => connection.pairBytesMax ?? limits.pairBytesCeiling,
+    ...learnedPorts(connection, time, settings),
     random: Math.random,
     admin: (name, request, timeoutMs, signal) => connection.admin(name, request, timeoutMs, signal),
     watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
@@ -229,6 +226,16 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   }
   const store = new Store(ports, settings)
   return store
+}
+
+/** What the hosts send with the ring: their time, and their limit on sizes. */
+function learnedPorts(connection: ClusterConnection, time: HostsTime, { learnsLimit }: ClientSettings) {
+  return {
+    wallMs: () => time.wallMs(),
+    untilTimeKnown: (timeoutMs, signal) => time.untilKnown(timeoutMs, signal),
+    pairBytesMax: () => (learnsLimit ? connection.pairBytesMax : undefined),
+    hostsPairBytesMax: () => connection.pairBytesMax ?? limits.pairBytesCeiling
+  } satisfies Partial<StorePorts>
 }
 
 /** Whether the client uses an option that is meant for the operator's NATS servers. */

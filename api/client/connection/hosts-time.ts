@@ -10,7 +10,8 @@ const jumpMsMin = 1_000
 
 /**
  * The hosts' wall clock, by which values expire. Each reply with the ring sets it, and the monotonic clock advances it. That clock
- * stands still while the machine sleeps. A sleep looks just like a wall clock that was set forward, so only a host can tell them apart.
+ * stands still while the machine sleeps. A sleep looks just like a wall clock that was set forward, so only a host can tell
+ * them apart.
  */
 export class HostsTime {
   readonly #clock: Clock

@@ -7,7 +7,8 @@ const printable = /^[\x20-\x7e]+$/
 
 /**
  * Gives a value of the default codec the content type of the values that it was made from, so that other readers find the same
- * format. The newest type that can hold the value counts. If there is none, as for a text that has become an object, nothing changes.
+ * format. The newest type that can hold the value counts. If there is none, as for a text that has become an object,
+ * nothing changes.
  * @param encoded `value` as the default codec stores it
  * @param read newest first
  */
