@@ -171,5 +171,5 @@ t.test('holds: another datacenter is up but stores nothing → it is behind', as
   rig.cluster.machine('h2').disk.full = true
   rig.litter()
   rig.wait(150)
-  t.strictSame(await rig.causes('host'), ['expiry datacenter_behind h1', 'purge datacenter_behind h1'])
+  t.strictSame(await rig.causes('host'), ['purge datacenter_behind h1'])
 })

@@ -157,7 +157,8 @@ export class ErasurePass {
       if (reply.kind === 'failed') refusal = { cause: 'refused', host, detail: reply.fault.detail }
       if (reply.kind !== 'floor-guarded' || reply.clock === undefined) return
       times.push({ host, ...reply.clock })
-      obstacles.push(...obstaclesIn(reply, host))
+      // A write that another datacenter lacks is at an owner, and each key is compared with the owners of all datacenters.
+      obstacles.push(...obstaclesIn(reply, host).filter(({ cause }) => cause !== 'datacenter_behind'))
     }
     const question = { kind: 'ask-guard', epoch: epochOfAll(ring.view), partition } as const
     for (const { name } of hosts) {

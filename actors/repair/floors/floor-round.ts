@@ -14,7 +14,8 @@ import type { Context } from '../../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
 import { epochOfAll, ownersOfAll } from '../../ring/floor-owners.ts'
-import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import { takesPart } from '../../ring/participants.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import { obstaclesIn } from '../../vnode/deletes/floor-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
@@ -169,7 +170,8 @@ export class FloorRound {
   *#guard(): Steps<{ readonly minting: readonly number[]; readonly ownId: number }> {
     const { partition, n, view, classes } = this.subject
     const context = this.#context
-    const hosts = hostsOfAll(view)
+    // A spare holds no write that counts, so one that is off is left out. One that runs reports its ids, and evicts its strays.
+    const hosts = hostsOfAll(view).filter(host => takesPart(host) || isReachable(host))
     const purged = { n, classes: classesHash(classes) }
     const agentOf = ({ name }: HostView) => refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
     const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition, purged } as const

@@ -299,7 +299,8 @@ export class VnodeFloors {
   #guard(strays: BucketChoice | undefined, context: VnodeContext): FloorReply {
     const { dots, store, shared } = context.resources
     const { pairs, corrupt } = store.scan(this.#partition, hintsStart, 1)
-    // Writes owed to another datacenter are stored right after the hints, and are in transit just like them.
+    // Writes owed to another datacenter are stored right after the hints, and are in transit just like them. Hints take
+    // precedence, since an erasure waits only for them.
     const hasBefore = (end: Key): boolean => (pairs[0]?.key ?? end) < end || (corrupt[0] ?? end) < end
     const obstacles = openRestores(store, this.#partition)
     const restore = obstacles.length > 0
