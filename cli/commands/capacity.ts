@@ -41,6 +41,13 @@ const defaultedOptions: readonly (readonly [
   ['listedShare', '--listed-share <SHARE>', 'share of the keys in buckets that are listed often', 'share', '0'],
   ['expiringShare', '--expiring-share <SHARE>', 'share of the keys in buckets with expiring values', 'share', '0'],
   ['deletedShare', '--deleted-share <SHARE>', 'share of the keys that is deleted but not yet purged', 'share', '0'],
+  [
+    'shortLivedShare',
+    '--short-lived-share <SHARE>',
+    'share of the writes whose new key later expires or is deleted',
+    'share',
+    ''
+  ],
   ['rewritten', '--rewritten <SHARE>', 'share of the keys that is overwritten through other replicas', 'share', ''],
   ['failures', '--failures <N>', 'hosts that may be down while the others carry the full load', 'count', ''],
   ['hostCpu', '--host-cpu <CORES>', 'CPU cores of a host', 'count', ''],
@@ -144,6 +151,8 @@ function shownAsJson(estimate: CapacityEstimate, warnings: readonly string[]): o
       join_seconds: Math.ceil(host.joinSeconds),
       mates: host.mates,
       refill_seconds: host.refillSeconds === undefined ? null : Math.ceil(host.refillSeconds),
+      outage_bytes_per_second: Math.ceil(host.outage.bytesPerSecond),
+      outage_seconds: host.outage.seconds === undefined ? null : Math.floor(host.outage.seconds),
       disk: host.disk,
       memory: host.memory,
       iops: host.iops
@@ -177,6 +186,7 @@ async function shownAsText(
     ),
     labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
     labelled(terminal.output, '', lossText(host)),
+    ...outageTexts(estimate).map(text => labelled(terminal.output, '', text)),
     labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
     labelled(terminal.output, '', 'A quiet host uses more CPU than estimated, since its batches are smaller.'),
     ...warnings.map(warning => labelled(terminal.output, '', warning)),
@@ -218,6 +228,22 @@ function memoryAdvice({ hotShare }: CapacityPlan): string {
 function lossText({ mates, refillSeconds }: Demand): string {
   if (refillSeconds === undefined) return 'No other host has its keys.'
   return `If it dies, its requests and a refill of about ${timeText(refillSeconds)} fall to ${counted(mates, 'host')}.`
+}
+
+/** A shorter outage than a long weekend may pass before an operator acts. */
+const outageSecondsAmple = 3 * 86_400
+
+function outageTexts({ plan, hosts, host: { outage } }: CapacityEstimate): string[] {
+  if (hosts === 1) return []
+  if (outage.seconds === undefined) return ['An outage of one host does not fill the other disks.']
+  const { seconds, bytesPerSecond } = outage
+  const time = seconds < outageSecondsAmple ? timeText(seconds) : `${countText(Math.floor(seconds / 86_400))} days`
+  const share = `${Number((100 * plan.shortLivedShare).toPrecision(3))} %`
+  const healing = hosts === 3 && plan.n === 3 ? 'healing with a spare host or healToTwo' : 'healing'
+  return [
+    `An outage of one host fits on the other disks for about ${time}. Nothing expired or deleted is erased meanwhile, so each grows by ${bytesText(3_600 * bytesPerSecond, 'decimal')} an hour if ${share} of the writes create short-lived keys: see --short-lived-share.`,
+    ...(seconds < outageSecondsAmple ? [`If an operator may need longer, use larger disks, or turn on ${healing}.`] : [])
+  ]
 }
 
 function resourceRows({ plan, host, use }: CapacityEstimate): string[][] {

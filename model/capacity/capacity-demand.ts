@@ -2,6 +2,7 @@ import { limits } from '../limits.ts'
 import { capacityConstants as known } from './capacity-constants.ts'
 import type { CapacityPlan } from './capacity-plan.ts'
 import { type KeyHolder, type KeyMemory, keyMemoryOf } from './key-memory.ts'
+import { type Outage, outageOf } from './outage.ts'
 import { evenPartitions, partitionsFor } from './partition-count.ts'
 import { foreignShare, forwardedShare, requestCost, type Routing } from './request-cost.ts'
 import { type TablePages, tablePages, writtenPages } from './table-pages.ts'
@@ -47,9 +48,12 @@ export interface Demand {
   readonly mates: number
   /** How long they need to refill it after it has lost its disk, while they serve requests; undefined if it has no mates. */
   readonly refillSeconds: number | undefined
+  readonly outage: Outage
 }
 
 const valueBytesMeasured = 100
+/** With this many pairs, the fixed pages of a table do not matter. */
+const manyPairs = 1e6
 /** Setup of the measurements behind the service times: three hosts, N=3, R=2. */
 const measured = { peers: 2, replicas: 3, reads: 2 }
 
@@ -106,6 +110,8 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     threads
   }
   const network = (writes * putBytes(plan, routing) + reads * getBytes(plan, routing)) * requestShare + known.gossipBytes.value
+  const pairBytes =
+    (tablePages(manyPairs, keyBytes, recordBytes * plan.compressTo, plan.keyOrder, 1, 0).used * known.pageBytes.value) / manyPairs
   return {
     partitions,
     threads,
@@ -120,6 +126,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     getUs,
     cpu: ((writes * putUs + reads * getUs) * requestShare + (hosts - 1) * known.routeSecondUs.value) / 1e6,
     network,
+    outage: outageOf(plan, hosts, { pairs, writes: writes * share, usedBytes: totalOf(disk), pairBytes }),
     ...transfersOf(plan, hosts, pairs, keyBytes + recordBytes, network)
   }
 }

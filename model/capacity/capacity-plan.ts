@@ -28,6 +28,8 @@ export interface CapacityPlan {
   readonly listedShare: number
   readonly expiringShare: number
   readonly deletedShare: number
+  /** Share of the writes that create a key which later expires or is deleted. Such keys pile up while a host is away. */
+  readonly shortLivedShare: number
   /** Share of the keys that have also been written at other replicas. Their versions have an entry for each. */
   readonly rewritten: number
   readonly keyOrder: KeyOrder
@@ -67,6 +69,8 @@ export const capacityDefaults = Object.freeze({
   listedShare: 0,
   expiringShare: 0,
   deletedShare: 0,
+  // The worst case, as with sessions.
+  shortLivedShare: 1,
   rewritten: 1,
   keyOrder: anyOrder,
   placement: inTeams,
@@ -109,6 +113,7 @@ export const capacityBounds: Readonly<Record<CapacityFigure, Bound>> = Object.fr
   listedShare: { least: 0, most: 1 },
   expiringShare: { least: 0, most: 1 },
   deletedShare: { least: 0, most: 1 },
+  shortLivedShare: { least: 0, most: 1 },
   rewritten: { least: 0, most: 1 },
   failures: { least: 0, most: 64, isInteger: true },
   hostCpu: { least: 1, most: 1_024 },

@@ -146,5 +146,9 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
     `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs, or the disk at ${known.joinRequestBytes.value} B a request`
   ],
   ['refill', 'as a join, or as long as the mates need with the network that requests leave them; a team has n − 1 mates'],
+  [
+    'outage',
+    `room below the default high-water mark ÷ (writes × share × disk of a pair × (short-lived share + hint share)); the hint share is ${known.loadFactor.value} ÷ (hosts − n), at most 1, and 0 with n hosts; a key has at most one hint`
+  ],
   ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk, IOPS and network within their allowed shares']
 ])

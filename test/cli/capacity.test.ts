@@ -183,3 +183,28 @@ t.test('capacity: a figure that may lack its unit, or has no effect → a warnin
   t.equal(await run(terminal, 'capacity', ...load, '--growth-per-year', '30', '--years', '3'), 1)
   t.match(terminal.err, /3000%/)
 })
+
+t.test('carillon capacity, one host is away → the time until the other disks are full, by what piles up', async t => {
+  const sessions = '--keys 2M --key-bytes 24 --value-bytes 300 --reads-per-second 1k --writes-per-second 1k --host-disk 100GB'
+  const shown = async (more: string): Promise<string> => {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, 'capacity', ...`${sessions} ${more}`.split(' ')), 0)
+    return terminal.out.replaceAll(/\s+/g, ' ')
+  }
+  const perHost = async (more: string) => JSON.parse(await shown(`--json ${more}`)).per_host
+  const { outage_seconds: seconds, outage_bytes_per_second: rate, disk_bytes: used } = await perHost('--failures 1')
+  t.ok(rate > 400_000 && rate < 800_000, `${rate} bytes a second for 1,000 sessions`)
+  t.ok(Math.abs(used + seconds * rate - (100e9 - 2 ** 31)) < 2 * rate, 'the disk reaches its high-water mark then')
+  t.equal(Math.round((await perHost('--short-lived-share 25%')).outage_seconds / seconds), 4)
+  fits(t, await perHost('--short-lived-share 0'), { outage_seconds: null, outage_bytes_per_second: 0 })
+  const hinted = await perHost('--short-lived-share 0 --failures 2')
+  t.ok(hinted.outage_bytes_per_second > 0 && hinted.outage_seconds === null, 'four hosts keep hints, but only one for each key')
+  t.type(
+    (await perHost('--short-lived-share 0 --failures 2 --keys 110M --hot-share 0')).outage_seconds,
+    'number',
+    'which may not fit'
+  )
+  t.match(await shown('--failures 1'), /fits on the other disks for about \d\d hours\..* or healToTwo\./)
+  t.match(await shown('--host-disk 1TB'), /for about \d+ days\.(?!.*healing)/)
+  t.notMatch(await shown('--n 1 --r 1 --w 1 --failures 0'), /outage/)
+})
