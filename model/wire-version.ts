@@ -25,7 +25,7 @@ export interface WireRange {
  * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
  * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
  * 23: frames tell their age, and a clear names the hosts that are away. Hosts of an earlier version ignore both.
- * Rows also say whether their hosts may heal to two.
+ * Rows also say whether their hosts may heal to two, and a listing may limit the rounds of a page.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 23 })
 
@@ -135,6 +135,9 @@ export const wireOfHealingToTwo = 23
 
 /** First version in which the fingerprint of an operation also matches if its objects have their members in another order. */
 export const wireOfMemberOrder = 23
+
+/** First version in which the request `keys` has the member `rounds`. */
+export const wireOfRounds = 23
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

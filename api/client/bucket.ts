@@ -41,7 +41,15 @@ import {
 } from './values/found.ts'
 import { withKeptType } from './values/kept-type.ts'
 import type { CallKind, KeyLine } from './calls/key-line.ts'
-import { checkedListing, type Entry, listedEntries, listedKeys } from './calls/listed-keys.ts'
+import {
+  checkedListing,
+  type Entry,
+  type EntryPage,
+  type EntryReader,
+  firstEntries,
+  listedEntries,
+  listedKeys
+} from './calls/listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './values/merge-function.ts'
 import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './values/merge-trial.ts'
 import { mergedTtl } from './values/merged-expiry.ts'
@@ -365,12 +373,21 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   entries(options?: KeysOptions & { readonly keysAs?: 'text' | undefined }): AsyncIterable<Entry<T>>
   entries(options?: KeysOptions): AsyncIterable<Entry<T, StoreKey>>
   entries(options: KeysOptions = {}): AsyncIterable<Entry<T, StoreKey>> {
-    return listedEntries(this.#ports, this.name, checkedListing(options), {
+    return listedEntries(this.#ports, this.name, checkedListing(options), this.#entryReader())
+  }
+
+  /** @internal For the workers of jobs: see `firstEntries`. */
+  firstEntries(options: KeysOptions, rounds: number): Promise<EntryPage<T>> {
+    return firstEntries(this.#ports, this.name, options, this.#entryReader(), rounds)
+  }
+
+  #entryReader(): EntryReader<T> {
+    return {
       get: (key, read) => this.get(key, read),
       // A session has to see each read, and a merge function has to write its result back.
       takes: ({ versions }) => this.#session === undefined && (versions.length < 2 || !this.#ports.resolvers.isAny),
       found: (key, got, reading) => this.#found(key, got, reading)
-    })
+    }
   }
 
   /** @throws {StoreError} */

@@ -1,9 +1,9 @@
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'
 import { parkedPrefix, pointersFrom, timeOf } from '../../model/jobs/job-pointer.ts'
+import { pageRounds, PointerSpans, type SpanPage } from '../../model/jobs/pointer-spans.ts'
 import { limits } from '../../model/limits.ts'
 import { pause, untilNextMs } from '../../runtime/time/clock.ts'
 import { Bucket, rawBytes } from '../client/bucket.ts'
-import type { StoreKey } from '../client/values/store-key.ts'
 import { targetOf } from '../../model/jobs/envelope.ts'
 import { type AttemptHost, isLasting } from './job-attempt.ts'
 import type { Lead } from './job-visit.ts'
@@ -15,12 +15,19 @@ const lagMs = 2_000
 /** After this many polls without a job, a worker waits for events instead. It polls again after `silenceMsMax` at the latest. */
 const idlePollsMin = 4
 const silenceMsMax = 300_000
-/** The pause between two sweeps. It grows if they are slow, as with the tombstones that stay while a host is down. */
+/** The pause between two sweeps. It grows if they are slow, as with a backlog of jobs that others handle. */
 const sweepMs = 15_000
 const sweepMsMax = 300_000
 const sweepPauseFactor = 20
+/** Most pages of tombstones that the first sweep skips, and each later one. Lower: old jobs are found later while a host is down. */
+const firstSkippedPagesMax = 64
+const skippedPagesMax = 8
+/** Tombstones of this age are not being purged. After a pass has met such, the next one begins this long after it. */
+const unpurgedMs = 120_000
 /** Parked pointers that one sweep checks. */
 const parkedPerSweep = 16
+/** Their page is small, so it takes more rounds to skip as many tombstones. */
+const parkedRounds = 5
 /** A page has this many pointers for each place of the worker, and at least `pageMin`. */
 const pagePerPlace = 16
 const pageMin = 256
@@ -46,15 +53,26 @@ interface Scan {
   readonly behind: Set<string>
   /** The time up to which it covers the jobs of a name. */
   toMs(name: string): number
+  /** It stops once its pass has skipped this many pages. */
+  readonly skippedPagesMax?: number | undefined
   /** Called with each page. @param isLast whether the page reaches the end of the scan */
   onPage?(leads: readonly Lead[], isLast: boolean): void
   onDone?(name: string): void
 }
 
+interface LeadPage {
+  readonly leads: Lead[]
+  /** The first key after the page; undefined at the end of the range. */
+  readonly next: string | undefined
+  /** Whether it is far from full. If more follows, tombstones have ended it. */
+  readonly isShort: boolean
+}
+
 /**
  * Finds the pointers that are due. Polls cover only the last moments, so the tombstones of finished jobs do not slow them. Sweeps
- * cover all earlier times: a backlog, and pointers that arrived late or were restored. All names share a listing, until the
- * jobs of one have to wait for places. That name then goes on by itself, so that its backlog hides no other jobs.
+ * cover all earlier times: a backlog, and pointers that arrived late or were restored. If tombstones pile up, one pass over those
+ * times takes several sweeps, each of which also covers the time since the last. All names share a listing, until the jobs of one
+ * have to wait for places. That name then goes on by itself, so that its backlog hides no other jobs.
  */
 export class JobScans {
   readonly #host: ScanHost
@@ -62,12 +80,17 @@ export class JobScans {
   readonly #watch: PointerWatch
   /** For each name, polls begin at this time, and sweeps end there. */
   readonly #bordersMs = new Map<string, number>()
+  /** For each name, the time at which its last sweep ended. */
+  readonly #sweptMs = new Map<string, number>()
+  /** The latest pass over all earlier times. It keeps its place after a failure. */
+  #pass: { readonly spans: PointerSpans; readonly begunMs: number } | undefined
+  #skippedPagesMax = firstSkippedPagesMax
   readonly #behind = { polls: new Set<string>(), sweeps: new Set<string>() }
   /** The first page of the last poll. */
   #polled: readonly Lead[] = []
   #idlePolls = 0
   #visitedBefore = 0
-  #nextParked: StoreKey | undefined
+  #nextParked = parkedPrefix
   #sweepPauseMs = sweepMs
   #collisionsBefore = 0
 
@@ -115,7 +138,7 @@ export class JobScans {
     const names = this.#namesBeside(behind)
     const fromMs = Math.min(atMs - lagMs, ...names.map(name => this.#bordersMs.get(name)!))
     let [pages, found] = [0, 0]
-    await this.#scan(names, pointersFrom(fromMs), {
+    await this.#scan(names, new PointerSpans(pointersFrom(fromMs), toMs), {
       behind,
       toMs: () => toMs,
       onPage: (leads, isLast) => {
@@ -144,8 +167,8 @@ export class JobScans {
   /** No job of this worker is due between `fromMs` and the result. */
   async #nextDueMs(fromMs: number): Promise<number> {
     const to = pointersFrom(fromMs + silenceMsMax)
-    const { leads, next } = await this.#page(pointersFrom(fromMs), to, pageMin)
-    return timeOf(leads[0]?.pointer ?? Buffer.from(next ?? to).toString())
+    const { leads, next } = await this.#page({ from: pointersFrom(fromMs), to, rounds: pageRounds }, pageMin)
+    return timeOf(leads[0]?.pointer ?? next ?? to)
   }
 
   /** During a silence it also covers the time of the polls, in case an event was lost unnoticed. */
@@ -154,8 +177,9 @@ export class JobScans {
     const bordersMs = new Map(this.#bordersMs)
     const silentMs = this.#watch.silence?.untilMs === undefined ? undefined : this.#host.site.ports.wallMs()
     const toMs = (name: string): number => silentMs ?? bordersMs.get(name)!
-    const idleMs = await this.#scan(this.#namesBeside(behind), pointersFrom(0), { behind, toMs })
-    const { leads, next } = await this.#page(this.#nextParked ?? parkedPrefix, `${parkedPrefix}~`, parkedPerSweep)
+    const idleMs = await this.#sweepTimes({ behind, toMs })
+    const parked = { from: this.#nextParked, to: `${parkedPrefix}~`, rounds: parkedRounds }
+    const { leads, next = parkedPrefix } = await this.#page(parked, parkedPerSweep)
     this.#nextParked = next
     await Promise.all(leads.filter(({ name }) => !behind.has(name)).map(lead => this.#host.take(lead)))
     // It at most doubles, since a single slow sweep may only mean that this process was frozen.
@@ -163,35 +187,65 @@ export class JobScans {
     return this.#sweepPauseMs
   }
 
+  /** Begins a pass, or goes on with the last one and then covers the newer times. @returns as `#scan` */
+  async #sweepTimes(scan: Scan): Promise<number> {
+    const nowMs = this.#host.site.ports.clock.now()
+    const endMs = Math.max(...[...this.#bordersMs.keys()].map(name => scan.toMs(name)))
+    const onDone = (name: string): void => void this.#sweptMs.set(name, scan.toMs(name))
+    const last = this.#pass
+    const rests = last !== undefined && last.spans.hasSkippedOlder(unpurgedMs) && nowMs < last.begunMs + unpurgedMs
+    const goesOn = rests || last?.spans.next !== undefined
+    const { spans } = (this.#pass = goesOn ? last : { spans: new PointerSpans(pointersFrom(0), endMs), begunMs: nowMs })
+    if (!goesOn) for (const name of this.#bordersMs.keys()) onDone(name)
+    const slice = { skippedPagesMax: spans.skippedPages + this.#skippedPagesMax, ...scan }
+    const idleMs = await this.#scan(this.#namesBeside(scan.behind), spans, slice)
+    this.#skippedPagesMax = skippedPagesMax
+    if (!goesOn) return idleMs
+    const names = this.#namesBeside(scan.behind)
+    // Each time is covered twice, since a stale pointer is deleted only at the second visit.
+    const fromMs = Math.min(endMs, ...names.map(name => this.#sweptMs.get(name)!)) - sweepMs
+    return idleMs + (await this.#scan(names, new PointerSpans(pointersFrom(fromMs), endMs), { onDone, ...scan }))
+  }
+
   #namesBeside(behind: ReadonlySet<string>): string[] {
     return [...this.#bordersMs.keys()].filter(name => !behind.has(name))
   }
 
-  /** @returns the time spent on pages without a job of these names */
-  async #scan(wanted: readonly string[], first: StoreKey | undefined, scan: Scan): Promise<number> {
+  /** @returns the time spent on pages with only the jobs of other names */
+  async #scan(wanted: readonly string[], spans: PointerSpans, scan: Scan): Promise<number> {
     const { terms, site } = this.#host
     const size = Math.min(limits.listPageMax, Math.max(pageMin, pagePerPlace * terms.concurrency))
-    const to = pointersFrom(Math.max(...wanted.map(name => scan.toMs(name))))
     const names = new Set(wanted)
     let idleMs = 0
-    for (let from = first; from !== undefined && names.size > 0; ) {
+    for (let range = spans.next; range !== undefined && names.size > 0; range = spans.next) {
+      if (spans.skippedPages === scan.skippedPagesMax) return idleMs
       const startedMs = site.ports.clock.now()
-      const page = await this.#page(from, to, size)
+      const page = await this.#page(range, size)
       scan.onPage?.(page.leads, page.next === undefined)
       const leads = page.leads.filter(({ name, pointer }) => names.has(name) && timeOf(pointer) < scan.toMs(name))
-      if (leads.length === 0) idleMs += site.ports.clock.now() - startedMs
-      from = leads.length === 0 ? page.next : await this.#takePage(leads, page.next, names, scan)
+      if (leads.length > 0) spans.advance(await this.#takePage(leads, page.next, names, spans, scan))
+      else if (page.isShort && page.next !== undefined) spans.skip(page.next)
+      else {
+        if (!page.isShort) idleMs += site.ports.clock.now() - startedMs
+        spans.advance(page.next)
+      }
     }
     for (const name of names) scan.onDone?.(name)
     return idleMs
   }
 
   /** Takes the leads of all names side by side. A name that is slow at it leaves `names`. @returns where the others go on */
-  async #takePage(leads: Lead[], next: StoreKey | undefined, names: Set<string>, scan: Scan): Promise<StoreKey | undefined> {
+  async #takePage(
+    leads: Lead[],
+    next: string | undefined,
+    names: Set<string>,
+    spans: PointerSpans,
+    scan: Scan
+  ): Promise<string | undefined> {
     const { collisions, terms, site } = this.#host
     const hasCollided = collisions > this.#collisionsBefore
     this.#collisionsBefore = collisions
-    const take = async (name: string): Promise<StoreKey | undefined> => {
+    const take = async (name: string): Promise<string | undefined> => {
       const own = leads.filter(lead => lead.name === name)
       return (await this.#takeAll(own, hasCollided)) ? next : leads[0]!.pointer
     }
@@ -207,16 +261,17 @@ export class JobScans {
     await pause(site.ports.clock, pollMs, taken.signal)
     for (const [name, each] of taking) {
       names.delete(name)
-      void this.#scanBehind(name, each, scan)
+      void this.#scanBehind(name, each, spans.copy(), scan)
     }
     return from
   }
 
-  /** After a failure, the next scan of its kind covers the name again. */
-  async #scanBehind(name: string, from: Promise<StoreKey | undefined>, scan: Scan): Promise<void> {
+  /** Completes the pass for one name. After a failure, the next one of its kind covers the name again. */
+  async #scanBehind(name: string, from: Promise<string | undefined>, spans: PointerSpans, scan: Scan): Promise<void> {
     scan.behind.add(name)
     try {
-      await this.#scan([name], await from, scan)
+      spans.advance(await from)
+      await this.#scan([name], spans, { ...scan, skippedPagesMax: undefined })
     } catch (error) {
       if (!this.#host.stopped.aborted) this.#host.report(error)
     }
@@ -239,12 +294,19 @@ export class JobScans {
   }
 
   /** Leaves out the jobs of other names, and entries that are no pointers. */
-  async #page(from: StoreKey, to: string, size: number): Promise<{ leads: Lead[]; next: StoreKey | undefined }> {
+  async #page({ from, to, rounds }: SpanPage, size: number): Promise<LeadPage> {
     const { terms, stopped: signal } = this.#host
+    const options = {
+      from: Buffer.from(from, 'latin1'),
+      to,
+      limit: size,
+      consistency: 'quorum',
+      keysAs: 'bytes',
+      signal
+    } as const
+    const { entries, next } = await this.#pointers.firstEntries(options, rounds)
     const leads: Lead[] = []
-    let count = 0
-    for await (const entry of this.#pointers.entries({ from, to, limit: size, consistency: 'quorum', keysAs: 'bytes', signal })) {
-      if (++count === size) return { leads, next: entry.key }
+    for (const entry of entries) {
       const pointer = Buffer.from(entry.key).toString()
       const target = targetOf(pointer, entry.value)
       if (target !== undefined && terms.handlers.has(target.job))
@@ -256,6 +318,6 @@ export class JobScans {
           context: decodeContext(entry.context) as CausalContext
         })
     }
-    return { leads, next: undefined }
+    return { leads, next: next && Buffer.from(next).toString('latin1'), isShort: entries.length < size / 2 }
   }
 }

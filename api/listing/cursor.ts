@@ -1,4 +1,4 @@
-import type { Key } from '../../model/key.ts'
+import { type Key, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
 import { badRequest } from '../client/errors.ts'
@@ -46,6 +46,13 @@ export function positionIn(query: ListingQuery, partitions: number): Position {
   if (isOrdered) return { last: lastKeyOf(key, query), unanswered }
   if (!isWholeNumber(partition, 0, partitions - 1)) throw badRequest(invalid)
   return { last: key === null ? undefined : lastKeyOf(key, query), unanswered, partition }
+}
+
+/** The `from` of a listing in ascending order that goes on where this cursor would, but may have another end. */
+export function boundAfter(cursor: string): Uint8Array {
+  const last = keyBytesOf(Buffer.from(String(fieldsOf(cursor).at(-1)), 'base64').toString('latin1') as Key)
+  // No bound can be longer than the longest key, so that one is listed again.
+  return last.length < limits.keyBytesMax ? Buffer.concat([last, Buffer.of(0)]) : last
 }
 
 /** A forged cursor must not lead to keys outside the prefix, which the client may not be allowed to read. */

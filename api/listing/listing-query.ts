@@ -33,7 +33,7 @@ export interface ListingQuery {
   /** Fail instead of omitting a partition that does not answer. `always`: the user has no option for it. */
   readonly strict: boolean | 'always'
   /** The page ends after this many rounds, even if it has no key yet. */
-  readonly roundsMax?: number
+  readonly roundsMax?: number | undefined
   /** How long the caller waits for the page, in milliseconds. */
   readonly timeoutMs?: number | undefined
 }

@@ -17,6 +17,8 @@ import { wholeNumber } from '../request-options.ts'
 const pageBytesMax = 128 * 1024
 /** The same for records, which are sent in base64. */
 const recordsBytesMax = 512 * 1024
+/** A page runs out of time before it has had this many rounds. */
+const roundsMax = 1_000
 
 /** The members of the request `keys` that its row has read. */
 export interface KeysWanted extends Pick<ListingQuery, 'bucket' | 'cursor' | 'limit' | 'strict' | 'reverse'> {
@@ -47,6 +49,7 @@ export function keysQueryOf(wanted: KeysWanted, request: Members): ListingQuery 
   if (quorum && (values || records))
     throw badRequest('"quorum" cannot be combined with "values": send "consistency":"quorum" instead')
   const timeout = numberTextOf(request, 'timeout_ms')
+  const rounds = numberTextOf(request, 'rounds')
   return {
     bucket,
     cursor,
@@ -55,6 +58,7 @@ export function keysQueryOf(wanted: KeysWanted, request: Members): ListingQuery 
     content: records ? 'records' : values ? 'values' : 'keys',
     level: quorum && consistency === 'one' ? 'union' : consistency,
     timeoutMs: timeout === undefined ? undefined : valid(wholeNumber('"timeout_ms"', timeout, 1, limits.requestTimeoutMsMax)),
+    roundsMax: rounds === undefined ? undefined : valid(wholeNumber('"rounds"', rounds, 1, roundsMax)),
     prefix: keyPartOf(request, 'prefix') ?? Buffer.alloc(0),
     from: keyPartOf(request, 'from'),
     to: keyPartOf(request, 'to'),

@@ -4,10 +4,12 @@ import type { StoreCore } from '../../api/client/store-core.ts'
 import { recordIn, targetOf } from '../../model/jobs/envelope.ts'
 import type { JobRecords, KnownRecord } from '../../api/jobs/job-records.ts'
 import { textOfKey } from '../../api/key-text.ts'
+import { boundAfter } from '../../api/listing/cursor.ts'
 import { listPage } from '../../api/listing/listing-page.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { parkedPrefix, type PointerTarget, pointersFrom } from '../../model/jobs/job-pointer.ts'
 import { isEmpty, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
+import type { SpanPage } from '../../model/jobs/pointer-spans.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -19,6 +21,8 @@ export interface PointerRange {
   readonly to?: Uint8Array
   /** Whether to pass over the pointers that are not marked as failing. */
   readonly onlyFailing?: true
+  /** Ends a page early if it meets many tombstones: see `ListingQuery`. */
+  readonly roundsMax?: number
 }
 
 export const parkedPointers: PointerRange = Object.freeze({ from: Buffer.from(parkedPrefix) })
@@ -44,10 +48,13 @@ interface Listed {
   readonly context: CausalContext
 }
 
-/** A pointer with the record that was read after it. */
-export interface FollowedPointer extends PointerTarget {
+export interface ListedPointer extends PointerTarget {
   readonly pointer: string
   readonly context: CausalContext
+}
+
+/** A pointer with the record that was read after it. */
+export interface FollowedPointer extends ListedPointer {
   readonly known: KnownRecord
 }
 
@@ -71,12 +78,24 @@ export class JobPages {
   /** Leaves out entries that are no pointers. */
   async follow({ onlyFailing, ...range }: PointerRange, cursor: string): Promise<Page<FollowedPointer>> {
     const page = await this.#list(this.#records.pointerBucket, range, cursor)
-    const rows = await together(page.rows, inFlightMax, async ({ name, value, context }) => {
+    const listed = page.rows.flatMap(({ name, value, context }) => {
       const target = targetOf(name, value)
-      if (target === undefined || (onlyFailing && !target.failing)) return []
-      return [{ pointer: name, context, known: await this.#records.read(target.key), ...target }]
+      return target === undefined || (onlyFailing && !target.failing) ? [] : { pointer: name, context, ...target }
     })
-    return { rows: rows.flat(), cursor: page.cursor }
+    return { rows: await this.withRecords(listed), cursor: page.cursor }
+  }
+
+  /** As `follow`, for a page between two keys. `next` is the first key after it; undefined if it has reached `to`. */
+  async followSpan({ from, to, rounds }: SpanPage): Promise<{ rows: readonly FollowedPointer[]; next: string | undefined }> {
+    const { rows, cursor } = await this.follow(
+      { from: Buffer.from(from, 'latin1'), to: Buffer.from(to, 'latin1'), roundsMax: rounds },
+      ''
+    )
+    return { rows, next: cursor && Buffer.from(boundAfter(cursor)).toString('latin1') }
+  }
+
+  withRecords(pointers: readonly ListedPointer[]): Promise<FollowedPointer[]> {
+    return together(pointers, inFlightMax, async listed => ({ known: await this.#records.read(listed.key), ...listed }))
   }
 
   /** Deletes the pointers that no record names, or can come to name. */

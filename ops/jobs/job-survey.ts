@@ -4,16 +4,9 @@ import { timeOf } from '../../model/jobs/job-pointer.ts'
 import { jobAt, stateOf } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
-import {
-  type FollowedPointer,
-  type JobPages,
-  pageKeysMax,
-  parkedPointers,
-  type PointerRange,
-  pointersDueBy,
-  retriesAfter
-} from './job-pages.ts'
+import { type FollowedPointer, type JobPages, pageKeysMax, retriesAfter } from './job-pages.ts'
 import type { JobCounts, JobShown } from './job-words.ts'
+import { type CensusTerms, PointerCensus } from './pointer-census.ts'
 
 /** The oldest jobs of a bucket whose time has come, its next retries, and its oldest parked ones. */
 export interface JobSurvey {
@@ -29,29 +22,26 @@ const lateAfterMs = 60_000
 /** No further page is begun after this time. */
 const surveyMsMax = 5_000
 const noQuorum = 'too few hosts answer, so jobs may not run either: see carillon status'
-const hidden = 'stale or deleted pointers hide its jobs: start any hosts that are down, and run carillon jobs repair'
+const hidden =
+  'finished jobs or stale pointers hide its older jobs: count again; if this stays, start any hosts that are down, and run carillon jobs repair'
 
-export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: string): Promise<JobSurvey> {
+/** What the surveys of one bucket remember. */
+export interface SurveyMemory {
+  readonly due: PointerCensus
+  readonly parked: PointerCensus
+}
+
+export function surveyMemory(): SurveyMemory {
+  return { due: new PointerCensus('due'), parked: new PointerCensus('parked') }
+}
+
+export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: string, memory: SurveyMemory): Promise<JobSurvey> {
   const [wallMs, untilMs] = [Math.floor(core.wallMs()), core.now() + surveyMsMax]
-  const scan = async (range: PointerRange, pagesLeft = Infinity) => {
-    const jobs: JobShown[] = []
-    let cursor: string | undefined = ''
-    for (let count = 0; cursor !== undefined && count < limits.jobsCountedMax && core.now() < untilMs && pagesLeft-- > 0; ) {
-      const page = await pages.follow(range, cursor)
-      jobs.push(...page.rows.flatMap(row => jobShown(bucket, row, wallMs) ?? []))
-      count += page.rows.length
-      cursor = page.cursor
-    }
-    return { jobs, more: cursor !== undefined }
-  }
+  const terms = { pages, wallMs, timeLeft: () => (untilMs - core.now()) / surveyMsMax }
   try {
-    const parts = await Promise.all([
-      scan(pointersDueBy(wallMs)),
-      scan(parkedPointers),
-      scan(retriesAfter(wallMs), limits.jobsAheadMax / pageKeysMax)
-    ])
-    const [due, parked] = parts
-    const failure = [due, parked].some(({ jobs, more }) => more && jobs.length === 0) ? hidden : undefined
+    const found = await Promise.all([memory.due.take(terms), memory.parked.take(terms), nextRetries(terms)])
+    const parts = found.map(({ rows, more }) => ({ jobs: rows.flatMap(row => jobShown(bucket, row, wallMs) ?? []), more }))
+    const failure = parts.slice(0, 2).some(({ jobs, more }) => more && jobs.length === 0) ? hidden : undefined
     // A job that has failed meanwhile may be in two parts.
     const byName = new Map(parts.flatMap(({ jobs }) => jobs).map(job => [`${job.name} ${job.key}`, job]))
     return { bucket, jobs: [...byName.values()], more: parts.some(({ more }) => more), failure }
@@ -59,6 +49,18 @@ export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: strin
     if (!(error instanceof StoreError)) throw error
     return { bucket, jobs: [], more: true, failure: error.code === 'quorum_unavailable' ? noQuorum : error.message }
   }
+}
+
+async function nextRetries({ pages, wallMs, timeLeft }: CensusTerms): Promise<{ rows: FollowedPointer[]; more: boolean }> {
+  const rows: FollowedPointer[] = []
+  let cursor: string | undefined = ''
+  let pagesLeft = limits.jobsAheadMax / pageKeysMax
+  while (cursor !== undefined && rows.length < limits.jobsCountedMax && timeLeft() > 0 && pagesLeft-- > 0) {
+    const page = await pages.follow(retriesAfter(wallMs), cursor)
+    rows.push(...page.rows)
+    cursor = page.cursor
+  }
+  return { rows, more: cursor !== undefined }
 }
 
 /** @returns undefined if the pointer is stale */

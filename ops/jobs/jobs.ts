@@ -30,7 +30,7 @@ import { SharedAnswers } from '../shared-answers.ts'
 import { changeFailed, failedRanges } from './failed-jobs.ts'
 import { causesOf, failuresOf } from './job-failures.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
-import { countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
+import { countsOf, jobMetrics, type JobSurvey, surveyJobs, surveyMemory, type SurveyMemory } from './job-survey.ts'
 import type {
   FailedState,
   JobBucketNamed,
@@ -73,6 +73,8 @@ export class JobAdmin {
   readonly #ports: RecordPorts
   /** Surveys by bucket. Callers share them, since each may read many records. */
   readonly #surveys: SharedAnswers<JobSurvey>
+  /** By bucket. It has only buckets that had jobs at the last survey. */
+  readonly #memories = new Map<string, SurveyMemory>()
   /** The count for metrics that is in flight, and the last one. */
   #measuring: Promise<void> | undefined
   #measured: readonly JobSurvey[] = []
@@ -219,9 +221,13 @@ export class JobAdmin {
   /** Leaves out the buckets of other datacenters, whose copies here may be out of date. */
   #surveyAll(described: RingKeeperReply, named: readonly JobBucketNamed[], ageMs = 0): Promise<JobSurvey[]> {
     const here = named.filter(({ other_datacenter: home }) => home === null)
-    return together(here, surveysInFlightMax, ({ bucket }) =>
-      this.#surveys.get(() => surveyJobs(this.#core, this.#pages(described, bucket), bucket), ageMs, bucket)
-    )
+    const existing = new Set(bucketsWithJobs(described.table))
+    for (const bucket of this.#memories.keys()) if (!existing.has(bucket)) this.#memories.delete(bucket)
+    return together(here, surveysInFlightMax, ({ bucket }) => {
+      const memory = this.#memories.get(bucket) ?? surveyMemory()
+      this.#memories.set(bucket, memory)
+      return this.#surveys.get(() => surveyJobs(this.#core, this.#pages(described, bucket), bucket, memory), ageMs, bucket)
+    })
   }
 
   async #change(

@@ -40,6 +40,7 @@ export const keyOperations = {
       reverse: parameter.flag(),
       consistency: parameter.choice(listingLevels, 'one'),
       records: parameter.flag(),
+      rounds: parameter.json<number>(),
       quorum: parameter.flag(),
       timeout_ms: parameter.json<number>()
     },

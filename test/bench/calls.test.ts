@@ -26,3 +26,9 @@ t.test('groups --quick → delays and rates of both buckets and JetStream, and t
   )
   t.equal(rows.filter(row => typeof row['cpu_us'] === 'number').length, 2)
 })
+
+t.test('finished-jobs --quick → a new worker begins the due job, and the host counts the next one', async t => {
+  const { rows } = await answerOf('finished-jobs.js', ['--quick', '--overdue-seconds', '3'])
+  t.ok(Number(rows[0]!['first_job_ms']) > 0)
+  t.equal(rows.at(-1)!['due'], 1)
+})

@@ -6,9 +6,10 @@ import { backoffMs } from '../../../model/backoff.ts'
 import { fault } from '../../../model/fault.ts'
 import { type Key, keyBytesOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { wireOfAll, wireOfGroupsAndRanges } from '../../../model/wire-version.ts'
+import { wireOfAll, wireOfGroupsAndRanges, wireOfRounds } from '../../../model/wire-version.ts'
 import type { AdminReply } from '../../../ops/operations.ts'
 import { pause } from '../../../runtime/time/clock.ts'
+import { boundAfter } from '../../listing/cursor.ts'
 import { checkDirection, listingLevels } from '../../listing/listing-query.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { together } from './batch.ts'
@@ -52,7 +53,7 @@ type ListingPorts = Pick<BucketPorts, 'pages' | 'timeoutMs' | 'random'> & { read
 type Page = Partial<AdminReply<'keys'>> & { readonly listed?: readonly ParcelPair[] }
 
 /** How a bucket reads the values of a listing. */
-interface EntryReader<T> {
+export interface EntryReader<T> {
   get(key: StoreKey, options: ReadOptions): Promise<Found<T> | undefined>
   /** Whether a record that came with its key can take the place of a get. */
   takes(reading: Reading): boolean
@@ -62,6 +63,13 @@ interface EntryReader<T> {
 /** A key with the result of reading it. */
 export interface Entry<T, K extends StoreKey = string> extends Found<T> {
   readonly key: K
+}
+
+/** One page of a listing. It may be short, or even empty, although more keys follow. */
+export interface EntryPage<T> {
+  readonly entries: readonly Entry<T, StoreKey>[]
+  /** The `from` of the rest; undefined at the end of the range. */
+  readonly next: Uint8Array | undefined
 }
 
 /** @returns a copy, since a listing reads its options only when its loop begins @throws {BadRequest} */
@@ -86,11 +94,12 @@ export async function* listedEntries<T>(
   ports: BucketPorts,
   bucket: string,
   options: KeysOptions,
-  reader: EntryReader<T>
+  reader: EntryReader<T>,
+  pages: AsyncIterable<Page> | Iterable<Page> = listedPages(ports, bucket, options, true)
 ): AsyncGenerator<Entry<T, StoreKey>> {
   const { keysAs = 'text', timeoutMs, signal } = options
   let left = options.limit ?? Number.POSITIVE_INFINITY
-  for await (const page of listedPages(ports, bucket, options, true)) {
+  for await (const page of pages) {
     await ports.untilTimeKnown?.(pageTimeoutOf(ports, options), signal)
     const nowMs = ports.wallMs()
     const listed = pairsIn(page, bucket).map(({ key, siblings }) => ({ key, read: readOf(siblings, page, nowMs, reader) }))
@@ -117,6 +126,23 @@ export async function* listedEntries<T>(
       if (--left === 0) return
     }
   }
+}
+
+/**
+ * The first page of `listedEntries`, in ascending order.
+ * @param rounds limits the deleted keys that it skips. Hosts of earlier releases limit only its time
+ */
+export async function firstEntries<T>(
+  ports: BucketPorts,
+  bucket: string,
+  options: KeysOptions,
+  reader: EntryReader<T>,
+  rounds: number
+): Promise<EntryPage<T>> {
+  const page: Page = (await listedPages(ports, bucket, options, true, rounds).next()).value ?? {}
+  const entries: Entry<T, StoreKey>[] = []
+  for await (const entry of listedEntries(ports, bucket, options, reader, [page])) entries.push(entry)
+  return { entries, next: page.cursor ? boundAfter(page.cursor) : undefined }
 }
 
 /** Reads keys side by side, until a rate limit refuses one. The result lacks the keys that then have to be read one at a time. */
@@ -155,14 +181,16 @@ async function* listedPages(
   ports: ListingPorts,
   bucket: string,
   options: KeysOptions,
-  wantsRecords: boolean
+  wantsRecords: boolean,
+  rounds?: number
 ): AsyncGenerator<Page> {
   const { prefix = '', from, to, reverse, consistency, strict = true, pageSize = limits.listPageMax, limit = pageSize } = options
   const waitMs = pageTimeoutOf(ports, options)
   const { view } = ports.core
   if (view !== undefined) checkDirection(reverse, view)
   // Any host may get the request, and those of earlier releases refuse members that they do not know.
-  const isUpgraded = view !== undefined && wireOfAll(hostsOfAll(view)) >= wireOfGroupsAndRanges
+  const wire = view === undefined ? 0 : wireOfAll(hostsOfAll(view))
+  const isUpgraded = wire >= wireOfGroupsAndRanges
   const request = {
     bucket,
     limit: Math.min(pageSize, limit),
@@ -172,7 +200,8 @@ async function* listedPages(
     ...(prefix !== '' && { prefix }),
     ...(reverse === true && { reverse }),
     ...(consistency === 'quorum' && (isUpgraded ? { consistency } : { quorum: true })),
-    ...(wantsRecords && isUpgraded && { records: true })
+    ...(wantsRecords && isUpgraded && { records: true }),
+    ...(rounds !== undefined && wire >= wireOfRounds && { rounds })
   }
   if (limit === 0) return
   const { signal } = options
