@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math/bits"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -311,9 +312,10 @@ type Bucket[T any] struct {
 
 // Found is the result of a read.
 type Found[T any] struct {
-	Values []T           // All siblings, newest first. It is empty if the key has no value.
-	TTL    time.Duration // Until the newest value expires, or 0 if it never does.
-	seen   string
+	Values      []T           // All siblings, newest first. It is empty if the key has no value.
+	TTL         time.Duration // Until the newest value expires, or 0 if it never does.
+	seen        string
+	contentType string // Of the newest value; empty for plain JSON.
 }
 
 func (c *Client) subject(door, rest string) string {
@@ -332,6 +334,21 @@ type terms[T any] struct {
 	value       *T
 	seen        string
 	hasDeadline bool
+	contentType string // Of the value that is replaced.
+}
+
+var charset = regexp.MustCompile(`(?i)(charset=)"?[\w.:-]+"?`)
+
+// inTypeOf keeps the content type that was read, if that can hold the JSON. So a text is written back without quotes.
+func inTypeOf(contentType string, data []byte) (string, []byte) {
+	var text string
+	isText := strings.HasPrefix(strings.ToLower(contentType), "text/")
+	if contentType == "" || isText && (data[0] != '"' || json.Unmarshal(data, &text) != nil) {
+		return "application/json", data
+	} else if isText {
+		data = []byte(text)
+	}
+	return charset.ReplaceAllString(contentType, "${1}utf-8"), data
 }
 
 // ask makes one attempt. The key travels in a header, since not every key is a valid subject.
@@ -352,7 +369,8 @@ func (b Bucket[T]) ask(ctx context.Context, atOwner bool, operation, key string,
 		if request.Data, err = json.Marshal(with.value); err != nil {
 			return nil, err
 		}
-		request.Header.Set("Content-Type", "application/json")
+		with.contentType, request.Data = inTypeOf(with.contentType, request.Data)
+		request.Header.Set("Content-Type", with.contentType)
 		if b.TTL != "" {
 			request.Header.Set("Carillon-TTL", b.TTL)
 		}
@@ -379,12 +397,16 @@ func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Fo
 	if err = json.Unmarshal(reply.Data, &siblings); err == nil {
 		found.Values, err = valuesOf[T](siblings...)
 	}
+	if len(siblings) > 0 {
+		found.contentType = siblings[0].ContentType
+	}
 	return found, err
 }
 
 type sibling struct {
-	Value    json.RawMessage
-	Encoding string // Set if the value was stored as bytes, as without a Content-Type.
+	Value       json.RawMessage
+	ContentType string `json:"content_type"`
+	Encoding    string // Set if the value was stored as bytes, as without a Content-Type.
 }
 
 func valuesOf[T any](siblings ...sibling) ([]T, error) {
@@ -433,7 +455,7 @@ func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings 
 		}
 		for {
 			sent := time.Now()
-			reply, err := b.ask(ctx, atOwner, operation, key, terms[T]{&value, found.seen, hasDeadline})
+			reply, err := b.ask(ctx, atOwner, operation, key, terms[T]{&value, found.seen, hasDeadline, found.contentType})
 			failure, ok := err.(*Error)
 			if !ok {
 				return err

@@ -23,8 +23,8 @@ t.test(
     )
     t.same(
       writers.printed('call'),
-      ['[first] 1', '[second] 2', '[] 0', '[third] 2', 'too_large refused'],
-      'values, and hours to live'
+      ['[first] 1', '[second] 2', '[] 0', '[third] 2', 'too_large refused', '[tea,milk] text/csv'],
+      'values, with hours to live or a content type'
     )
     await until('the second writer has failed to reach a thread', () => writers.printed('blocked').length > 0, waitMs)
     await until(

@@ -98,6 +98,10 @@ func singleCalls(options Options) {
 	show(notes.Update(ctx, "a", func([]string) string { return "third" }))
 	failure := notes.Set(ctx, "a", strings.Repeat("x", 20_000)).(*Error)
 	fmt.Println("call", failure.Code, failure.Outcome)
+	must(notes.Update(ctx, "text", func([]string) string { return "tea,milk" }))
+	found, err := notes.Get(ctx, "text")
+	must(err)
+	fmt.Println("call", found.Values, found.contentType)
 }
 
 // writeInStep lets no writer write until all have read, so that every round has a conflict.

@@ -55,6 +55,7 @@ export async function startGoWriters(t: Test, program: string, cluster: DevClust
   t.teardown(() => nats.close())
   await store.bucket('voted').configure({ type: 'consistent' })
   await store.bucket('notes').configure({ type: 'consistent', ttl: 3_600 })
+  await store.bucket('notes').setBytes('text', Buffer.from('tea'), { contentType: 'text/csv' })
   const user = await store.admin('user-add', { user: 'lister', role: 'writer', grants: ['lists:list', 'voted:list', 'notes'] })
   for (const servers of cluster.servers) {
     const logIn = () => connectNats({ servers, user: 'lister', pass: user.token! }).then(each => each.close())
