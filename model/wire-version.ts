@@ -139,6 +139,9 @@ export const wireOfMemberOrder = 23
 /** First version in which the request `keys` has the member `rounds`. */
 export const wireOfRounds = 23
 
+/** First version in which the release of a lock has a subject of its own, whatever its name. */
+export const wireOfReleaseSubjects = 23
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

@@ -2,11 +2,11 @@ import type { HostConnection, HostSubscription } from '../../bus/nats/host-conne
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Interest } from '../../bus/nats/interest.ts'
 import { withHeaders } from '../../bus/nats/nats-wire.ts'
-import { eventCountsSubject, eventSubject, keyHeader } from '../../bus/subjects/subject.ts'
+import { eventCountsSubject, eventSubject, keyHeader, releaseSubject } from '../../bus/subjects/subject.ts'
 import { replySubject } from '../../bus/subjects/user-subject.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { fault, isFault, type Fault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, keyBytesOf } from '../../model/key.ts'
+import { bucketFault, bucketOf, keyBytesOf, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour, Context } from '../../runtime/actor.ts'
 import { textOfBytes } from '../json-value.ts'
@@ -75,14 +75,14 @@ export interface EventDestination {
   readonly connection: DoorConnection
   readonly cluster: string
   /** Undefined: publish even if there are no subscribers. */
-  readonly interest: Pick<Interest, 'has'> | undefined
+  readonly interest: Pick<Interest, 'has' | 'isNamed'> | undefined
 }
 
 /**
  * Publishes one accepted write on `<cluster>.event.<bucket>.<key>`. The payload is JSON:
  * `{"bucket","key","op":"put"|"delete","content_type","context","publisher","number"}`, with `key_base64` instead of `key` if the
  * key is not UTF-8. If the key cannot be part of a subject, the subject ends at the bucket and the header `Carillon-Key` holds
- * the key.
+ * the key. The release of such a lock is also published on its `releaseSubject`, if a client waits there.
  * @param publisher the member `publisher` as JSON
  * @param number increases by one with each event of this bucket from this publisher
  * @throws {Error} the connection is closed
@@ -98,13 +98,19 @@ function publishEvent(
   // Most keys are ASCII. Then their binary string is already the text.
   const text = ascii.test(binary) ? binary : textOfKey(keyBytesOf(key))
   const { subject, hasKey } = eventSubject(cluster, bucket, text)
-  if (interest?.has(subject) === false) return
+  const isRelease = !hasKey && operation === 'delete' && bucket === lockBucket
+  const own = isRelease && text !== undefined ? releaseSubject(cluster, text) : undefined
+  const isAwaited = own !== undefined && interest?.isNamed(own) !== false
+  const isWatched = interest?.has(subject) !== false
+  if (!isWatched && !isAwaited) return
   const shownKey = text === undefined ? `"key_base64":"${keyBytesOf(key).toString('base64')}"` : `"key":${quoted(text)}`
   const type = operation === 'put' ? `,"content_type":${quoted(contentType)}` : ''
   const payload = Buffer.from(
     `{"bucket":"${bucket}",${shownKey},"op":"${operation}"${type},"context":"${encodeContext(context)}",${publisher},"number":${number}}`
   )
-  connection.publish(subject, payload, withHeaders(hasKey ? '' : header(keyHeader, keyBytesOf(key).toString('base64url'))))
+  const headers = withHeaders(hasKey ? '' : header(keyHeader, keyBytesOf(key).toString('base64url')))
+  if (isWatched) connection.publish(subject, payload, headers)
+  if (isAwaited) connection.publish(own, payload, headers)
 }
 
 /** Text as JSON. Most texts only need quotes, which is faster. */
@@ -126,7 +132,7 @@ export interface EventPublisherArguments {
   readonly connection: Pick<HostConnection, 'publish' | 'status' | 'subscribe'>
   readonly cluster: string
   /** Current subscribers; undefined if they are unknown, and then every event is published. */
-  readonly interest?: Pick<Interest, 'any' | 'has'> | undefined
+  readonly interest?: Pick<Interest, 'any' | 'has' | 'isNamed'> | undefined
 }
 
 export type EventPublisherMessage =

@@ -12,7 +12,7 @@ const retryMs = 500
 const silentMsMax = 15_000
 /** How long to wait for the server to close the connection. */
 const closeMsMax = 500
-/** Maximum number of remembered subscriptions. Above it, every subject counts as subscribed. */
+/** Most subscriptions with wildcards or queue groups that are searched. Above it, every subject counts as subscribed. */
 const patternsMax = 1_024
 /** Longest line accepted: a server's greeting and each subject take one line. */
 const lineCharactersMax = 65_536
@@ -26,7 +26,9 @@ export class Interest {
   readonly #leaf: LeafPort
   readonly #name: string
   readonly #prefix: readonly string[]
-  /** Tokens of the relevant subjects, by subject and queue group as the server named them. */
+  /** Relevant subjects that are subscribed without a wildcard or queue group. Each lock that has a waiter adds one. */
+  readonly #named = new Set<string>()
+  /** Tokens of the other relevant subjects, by subject and queue group as the server named them. */
   readonly #patterns = new Map<string, readonly string[]>()
   #socket: Socket | undefined
   #timer: NodeJS.Timeout | undefined
@@ -47,11 +49,16 @@ export class Interest {
 
   /** Whether any relevant subject has a subscriber. */
   get any(): boolean {
-    return !this.#isKnown || this.#patterns.size > 0
+    return !this.#isKnown || this.#patterns.size > 0 || this.#named.size > 0
+  }
+
+  /** Whether a subscriber has asked for exactly this subject. */
+  isNamed(subject: string): boolean {
+    return !this.#isKnown || this.#named.has(subject)
   }
 
   has(subject: string): boolean {
-    if (!this.#isKnown || this.#patterns.size >= patternsMax) return true
+    if (this.isNamed(subject) || this.#patterns.size >= patternsMax) return true
     for (const pattern of this.#patterns.values()) if (covers(pattern, subject)) return true
     return false
   }
@@ -82,6 +89,7 @@ export class Interest {
 
   #lost(): void {
     this.#isKnown = false
+    this.#named.clear()
     this.#patterns.clear()
     this.#rest = ''
     if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), retryMs).unref()
@@ -100,7 +108,12 @@ export class Interest {
     if (verb === 'PING') this.#socket?.write('PONG\r\n')
     // The server sends the existing subscriptions before this PONG.
     else if (verb === 'PONG') this.#isKnown = true
-    else if (verb === 'LS+' && meets(tokens, this.#prefix)) this.#patterns.set(`${subject} ${group}`, tokens)
-    else if (verb === 'LS-') this.#patterns.delete(`${subject} ${group}`)
+    else if (verb === 'LS+' && meets(tokens, this.#prefix)) {
+      if (group === '' && !tokens.includes('*') && !tokens.includes('>')) this.#named.add(subject)
+      else this.#patterns.set(`${subject} ${group}`, tokens)
+    } else if (verb === 'LS-') {
+      if (group === '') this.#named.delete(subject)
+      this.#patterns.delete(`${subject} ${group}`)
+    }
   }
 }

@@ -1,4 +1,6 @@
 import type { KeyUse } from '../../model/access/access.ts'
+import { hexWord } from '../../model/hex-word.ts'
+import { keyOfText, lockBucket, positionOf } from '../../model/key.ts'
 import { actorOf, type Address, everyHost, hostOf, isToken, type ThreadAddress, threadOf } from '../bus.ts'
 import { replySubject, userAt, userInboxes, userLinkSubject, userToken } from './user-subject.ts'
 
@@ -238,6 +240,29 @@ export function kvSubject(cluster: string, operation: KvOperation, bucket: strin
 export function eventSubject(cluster: string, bucket: string, key?: string): KeySubject {
   return withKey(`${cluster}.event.${bucket}`, key)
 }
+
+/**
+ * Subject on which the release of one lock can be heard without those of others. It is that of the event, if that has the name.
+ * Otherwise it ends with a hash, after the leading tokens of the name that are valid, which a grant for a prefix may need.
+ */
+export function releaseSubject(cluster: string, name: string): string {
+  const { subject: base, hasKey } = eventSubject(cluster, lockBucket, name)
+  if (hasKey) return base
+  const hash = `~${hexWord(positionOf(keyOfText(lockBucket, name)))}`
+  let start = ''
+  for (const token of name.split('.').slice(0, -1)) {
+    if (!isSubjectTail(`${start}${token}.${hash}`, base.length + 1)) break
+    start += `${token}.`
+  }
+  return `${base}.${start}${hash}`
+}
+
+/** Whether the events of a lock have its name in their subject, whatever the cluster is called. */
+export function isPlainLockName(name: string): boolean {
+  return isSubjectTail(name, lockBaseCharactersMax)
+}
+
+const lockBaseCharactersMax = 64 + `.event.${lockBucket}.`.length
 
 function withKey(base: string, key: string | undefined): KeySubject {
   return key !== undefined && isSubjectTail(key, base.length + 1)

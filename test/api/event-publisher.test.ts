@@ -77,7 +77,7 @@ t.test('event publisher: it shuts down → recent watchers get its last numbers'
 
 t.test('event publisher: no subscriber for a subject → nothing is published there, but the numbers still rise', async t => {
   const published: string[] = []
-  const interest = { any: false, has: (subject: string) => subject.endsWith('.wanted') }
+  const interest = { any: false, has: (subject: string) => subject.endsWith('.wanted'), isNamed: () => false }
   const { client } = await natsRig(t, { interest })
   await client.subscribe('carillon.event.>', ({ subject }) => published.push(subject))
   const putAll = async (): Promise<void> => {

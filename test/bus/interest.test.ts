@@ -33,6 +33,7 @@ t.test('interest: a client subscribes at this server or another → known at onc
       const group = client.subscribe(pattern, { queue: 'group' })
       await until(pattern, () => interest.has(matching))
       t.notOk(interest.has(other), `${pattern}, not ${other}`)
+      t.equal(interest.isNamed(matching), pattern === matching)
       subscription.unsubscribe()
       await client.flush()
       t.ok(interest.has(matching), 'the queue group is still subscribed')

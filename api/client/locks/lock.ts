@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { type ClaimReply, type ClaimRequest, LockClaim } from './lock-claim.ts'
 import { noOptions } from '../../../actors/coordinator/option-table.ts'
-import { queueMicrotask } from '../../../bus/real-time.ts'
 import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -13,7 +12,7 @@ import { errorOf, StoreError } from '../errors.ts'
 import { bad, checkNames } from '../operation-options.ts'
 import type { KeyStore } from '../store-core.ts'
 import { keyIn } from '../values/store-key.ts'
-import { type StoreEvent, watchEventsDefault, type WatchOptions } from '../watches/watch.ts'
+import { ReleaseWatches, type WatchPorts } from './release-watches.ts'
 
 export interface LockOptions {
   /** Seconds for which the lock outlasts a holder that has died or is cut off: 0.1 to 86,400; default 10. */
@@ -34,12 +33,11 @@ export interface Lock extends AsyncDisposable {
   readonly release: () => Promise<void>
 }
 
-interface LockPorts {
+interface LockPorts extends WatchPorts {
   readonly core: KeyStore
   readonly clock: Clock
   readonly opening?: string
   random(): number
-  watch(bucket: string, eventsMax: number, options: WatchOptions): AsyncIterable<StoreEvent>
 }
 
 const ttlDefault = 10
@@ -76,7 +74,7 @@ class LazySignal {
   }
 }
 
-/** The locks of one store. While any of them waits, one watch reports releases. */
+/** The locks of one store. */
 export class Locks {
   readonly #ports: LockPorts
   readonly #timeoutMs: number
@@ -85,17 +83,17 @@ export class Locks {
   readonly #claims = new Map<LockClaim, () => Promise<void>>()
   /** Claims that do not hold their lock yet, oldest first. */
   readonly #waiting = new Map<Key, Set<LockClaim>>()
-  #watch: { readonly events: AsyncIterator<StoreEvent>; isWorking: boolean } | undefined
+  readonly #releases: ReleaseWatches
   /** Locks released within the last `yieldMs`, oldest first, and since when this store had held them without a pause. */
   readonly #released = new Map<Key, { readonly atMs: number; readonly sinceMs: number }>()
   #process: string | undefined
-  #mayWatch = true
   #isClosed = false
 
   constructor(ports: LockPorts, timeoutMs: number, pairBytesMax: () => number) {
     this.#ports = ports
     this.#timeoutMs = timeoutMs
     this.#pairBytesMax = pairBytesMax
+    this.#releases = new ReleaseWatches(ports, key => this.#wakeFirst(key))
   }
 
   async take(name: string, options: LockOptions): Promise<Lock> {
@@ -128,7 +126,7 @@ export class Locks {
         clock,
         random: () => this.#ports.random(),
         ask: (request, timeoutMs, onReply) => void this.#ask(request, timeoutMs).then(onReply),
-        onTaken: () => this.#watchReleases(),
+        onTaken: () => this.#watchRelease(key),
         onHeld: fence => {
           sinceMs = turn !== undefined && delayMs === 0 ? turn.sinceMs : clock.now()
           stopWaiting()
@@ -154,7 +152,7 @@ export class Locks {
             this.#released.set(key, { atMs: clock.now(), sinceMs })
           }
           // After a release, all clients start on the same event. A claim that gave up may have used up an event.
-          if (sinceMs === undefined || this.#watch?.isWorking !== true) this.#wakeFirst(key)
+          if (sinceMs === undefined || !this.#releases.hears(key)) this.#wakeFirst(key)
           onOver()
         }
       })
@@ -192,44 +190,22 @@ export class Locks {
   }
 
   /** @returns the longest pause of a waiting claim */
-  #watchReleases(): number {
-    if (this.#watch === undefined && this.#mayWatch) void this.#follow()
-    return this.#watch?.isWorking === true ? watchedPauseMsMax : unwatchedPauseMsMax
+  #watchRelease(key: Key): number {
+    this.#releases.add(key)
+    return this.#releases.hears(key) ? watchedPauseMsMax : unwatchedPauseMsMax
   }
 
   #stopWaiting(key: Key, claim: LockClaim): void {
     const claims = this.#waiting.get(key)
-    if (claims?.delete(claim) === true && claims.size === 0) this.#waiting.delete(key)
-    if (this.#waiting.size > 0) return
-    void this.#watch?.events.return?.()
-    this.#watch = undefined
+    if (claims?.delete(claim) !== true || claims.size > 0) return
+    this.#waiting.delete(key)
+    this.#releases.remove(key)
   }
 
   /** Only one claim can get the lock, so the others of this store keep waiting. */
   #wakeFirst(key: Key): void {
     const [first] = this.#waiting.get(key) ?? []
     first?.wake()
-  }
-
-  async #follow(): Promise<void> {
-    const wakeAll = (): void => [...this.#waiting.keys()].forEach(key => this.#wakeFirst(key))
-    // A release before the watch began has no event.
-    const onReady = (): void =>
-      queueMicrotask(() => {
-        watch.isWorking = true
-        wakeAll()
-      })
-    const events = this.#ports.watch(lockBucket, watchEventsDefault, { onReady, onGap: wakeAll })[Symbol.asyncIterator]()
-    const watch = (this.#watch = { events, isWorking: false as boolean })
-    try {
-      for (let next = await events.next(); next.done !== true; next = await events.next())
-        if (next.value.op === 'delete') this.#wakeFirst(keyIn(lockBucket, next.value.key))
-    } catch (error) {
-      // A user whose grant has a prefix may not watch the bucket, and each attempt would be audited.
-      if (error instanceof StoreError && error.code === 'forbidden') this.#mayWatch = false
-      wakeAll()
-    }
-    watch.isWorking = false
   }
 }
 

@@ -3,7 +3,7 @@ import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf, thread
 import { queueMicrotask } from '../../../bus/real-time.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
 import { closedDetail, fault } from '../../../model/fault.ts'
-import { bucketOf, keyBytesOf } from '../../../model/key.ts'
+import { bucketOf, keyBytesOf, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../../runtime/actor.ts'
 import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
@@ -11,7 +11,7 @@ import { textOfKey } from '../../key-text.ts'
 import { errorOf } from '../errors.ts'
 import { EventQueue } from './event-queue.ts'
 import type { StoreCore } from '../store-core.ts'
-import { callBack, type StoreEvent, type WatchOptions } from './watch.ts'
+import { callBack, type StoreEvent, type WatchOptions, type WatchTerms } from './watch.ts'
 
 /** Interval at which the relays are asked while there are watches, in milliseconds. */
 const tickMs = 1_000
@@ -29,11 +29,16 @@ interface RelayCount {
   readonly takesAdditions?: boolean
 }
 
+/** The name of a bucket, or a whole key, which is never such a name. */
+type Topic = string
+
 /** From a store: the buckets whose events it wants from now on. */
 interface RelayEvents {
   readonly kind: 'relay-events'
   readonly buckets: readonly string[]
-  /** Whether it also wants the buckets that it named before. */
+  /** Replaces `buckets`, with single keys in place of the bucket of locks. A relay of an earlier release ignores it. */
+  readonly topics?: readonly Topic[] | undefined
+  /** Whether it also wants those that it named before. */
   readonly isAddition: boolean
   readonly to: Ref<Relayed>
   readonly replyTo: Ref<RelayCount>
@@ -47,7 +52,7 @@ interface EndRelay {
 
 interface Subscription {
   readonly id: number
-  readonly buckets: Set<string>
+  readonly topics: Set<Topic>
   readonly to: Ref<Relayed>
   count: number
 }
@@ -60,23 +65,24 @@ const eventRelay: Behaviour<Map<ThreadAddress, Subscription>, Accepted | RelayEv
     if (message.kind === 'end-relay') return void subscriptions.delete(message.store)
     if (message.kind === 'relay-events') {
       const store = threadOf(message.to.address)
-      const { id, count, buckets } = subscriptions.get(store) ?? { id: context.random(), count: 0, buckets: new Set<string>() }
-      if (!message.isAddition) buckets.clear()
-      for (const bucket of message.buckets) buckets.add(bucket)
+      const { id, count, topics } = subscriptions.get(store) ?? { id: context.random(), count: 0, topics: new Set<Topic>() }
+      if (!message.isAddition) topics.clear()
+      for (const topic of message.topics ?? message.buckets) topics.add(topic)
       subscriptions.delete(store)
       if (subscriptions.size >= limits.embeddedStoresMax) subscriptions.delete(subscriptions.keys().next().value!)
-      subscriptions.set(store, { id, count, buckets, to: message.to })
+      subscriptions.set(store, { id, count, topics, to: message.to })
       return context.send(message.replyTo, { kind: 'relay-count', id, count, takesAdditions: true })
     }
     if (subscriptions.size === 0) return
     for (const subscription of subscriptions.values()) {
-      if (subscription.buckets.size === 0 || !subscription.buckets.has(bucketOf(message.key))) continue
+      const { topics } = subscription
+      if (topics.size === 0 || !(topics.has(bucketOf(message.key)) || topics.has(message.key))) continue
       subscription.count += 1
       context.send(subscription.to, { ...message, kind: 'relayed', context: encodeContext(message.context) })
     }
   },
   summary: subscriptions => ({
-    buckets: new Set([...subscriptions.values()].flatMap(({ buckets }) => [...buckets])).size,
+    buckets: new Set([...subscriptions.values()].flatMap(({ topics }) => [...topics])).size,
     events: [...subscriptions.values()].reduce((sum, { count }) => sum + count, 0)
   })
 }
@@ -95,6 +101,7 @@ export const eventRelaySpec: ActorSpec = Object.freeze({
 
 interface Watch {
   readonly bucket: string
+  readonly topic: Topic
   readonly options: WatchOptions
   readonly queue: EventQueue<StoreEvent>
   /** Wall-clock time up to which no event is missing; undefined until events are received. */
@@ -115,8 +122,8 @@ export class LocalWatches {
   readonly #core: StoreCore
   readonly #clock: Clock
   readonly #host: string
-  /** The watches of each bucket that has any. */
-  readonly #watches = new Map<string, Set<Watch>>()
+  /** The watches of each topic that has any. */
+  readonly #watches = new Map<Topic, Set<Watch>>()
   /** Watches that were added in this turn. They share one request to each relay. */
   #added: Watch[] = []
   readonly #relays: Relay[] = []
@@ -130,10 +137,11 @@ export class LocalWatches {
   }
 
   /** Events of a bucket, until the queue ends. */
-  add(bucket: string, eventsMax: number, options: WatchOptions): EventQueue<StoreEvent> {
+  add(bucket: string, eventsMax: number, options: WatchTerms): EventQueue<StoreEvent> {
     const queue = new EventQueue<StoreEvent>(eventsMax, () => this.#remove(watch))
-    const watch: Watch = { bucket, options, queue, completeMs: undefined }
-    this.#watches.set(bucket, (this.#watches.get(bucket) ?? new Set<Watch>()).add(watch))
+    const topic = options.lock === undefined ? bucket : keyOfText(bucket, options.lock)
+    const watch: Watch = { bucket, topic, options, queue, completeMs: undefined }
+    this.#watches.set(topic, (this.#watches.get(topic) ?? new Set<Watch>()).add(watch))
     if (this.#core.isClosed) queue.end(errorOf(fault('unavailable', closedDetail)))
     else if (this.#added.push(watch) === 1) queueMicrotask(() => void this.#subscribeAdded())
     return queue
@@ -154,9 +162,9 @@ export class LocalWatches {
   }
 
   #remove(watch: Watch): void {
-    const watches = this.#watches.get(watch.bucket)!
+    const watches = this.#watches.get(watch.topic)!
     watches.delete(watch)
-    if (watches.size === 0) this.#watches.delete(watch.bucket)
+    if (watches.size === 0) this.#watches.delete(watch.topic)
   }
 
   /** Names only the buckets of the new watches, so that a start costs the same however many watches there are. */
@@ -165,9 +173,9 @@ export class LocalWatches {
     if (added.length === 0) return
     const canAdd = this.#relays.length > 0 && this.#relays.every(relay => relay.takesAdditions)
     if (this.#timer === undefined || !canAdd) return this.#subscribeAll()
-    const buckets = [...new Set(added.map(({ bucket }) => bucket))]
+    const wanted = wantedBy(added)
     const askedMs = this.#clock.wallMs()
-    const areComplete = this.#relays.map(async relay => isComplete(relay, await this.#ask(relay, buckets, true)))
+    const areComplete = this.#relays.map(async relay => isComplete(relay, await this.#ask(relay, wanted, true)))
     // After a failure, the next tick subscribes them.
     const answers = await Promise.all(areComplete).catch(() => undefined)
     if (answers === undefined || this.#core.isClosed) return
@@ -178,14 +186,14 @@ export class LocalWatches {
   /** Repeats while there are watches, since a relay that restarts forgets its subscription. */
   async #subscribeAll(): Promise<void> {
     const watches = this.#all()
-    const buckets = [...this.#watches.keys()]
+    const wanted = wantedBy(watches)
     const askedMs = this.#clock.wallMs()
     this.#timer?.cancel()
     this.#timer = watches.length === 0 ? undefined : this.#clock.after(tickMs, () => void this.#subscribeAll())
     const threads = this.#core.view?.hosts.find(({ name }) => name === this.#host)?.threads ?? 0
     while (this.#relays.length < threads) this.#relays.push(this.#relayOf(this.#relays.length))
     const answers = await Promise.allSettled(
-      this.#relays.map(async relay => this.#counted(relay, await this.#ask(relay, buckets, false)))
+      this.#relays.map(async relay => this.#counted(relay, await this.#ask(relay, wanted, false)))
     )
     if (answers.some(({ status }) => status === 'rejected')) return
     const hasMissed = this.#hasMissed
@@ -195,8 +203,8 @@ export class LocalWatches {
 
   /** The relays have confirmed that the watch gets all events since `askedMs`. */
   #confirm(watch: Watch, askedMs: number, hasMissed: boolean): void {
-    const { bucket, completeMs, options } = watch
-    if (this.#watches.get(bucket)?.has(watch) !== true) return
+    const { bucket, topic, completeMs, options } = watch
+    if (this.#watches.get(topic)?.has(watch) !== true) return
     watch.completeMs = askedMs
     if (completeMs === undefined) callBack(() => options.onReady?.())
     else if (hasMissed) {
@@ -205,8 +213,8 @@ export class LocalWatches {
     }
   }
 
-  #ask({ ref, to }: Relay, buckets: readonly string[], isAddition: boolean): Promise<RelayCount> {
-    const question = { kind: 'relay-events', buckets, isAddition, to }
+  #ask({ ref, to }: Relay, wanted: Wanted, isAddition: boolean): Promise<RelayCount> {
+    const question = { kind: 'relay-events', isAddition, to, ...wanted }
     return this.#core.ask<RelayCount>(ref, question, tickMs)
   }
 
@@ -235,8 +243,16 @@ export class LocalWatches {
     const contentType = op === 'put' ? type : undefined
     const fields = op === 'put' ? { op, content_type: type, context } : { op, context }
     const event = { bucket, key: textOfKey(bytes) ?? Uint8Array.from(bytes), op, contentType, context, fields }
-    for (const { queue } of this.#watches.get(bucket) ?? []) queue.push(event)
+    for (const topic of [bucket, key]) for (const { queue } of this.#watches.get(topic) ?? []) queue.push(event)
   }
+}
+
+type Wanted = Pick<RelayEvents, 'buckets' | 'topics'>
+
+function wantedBy(watches: readonly Watch[]): Wanted {
+  const buckets = [...new Set(watches.map(({ bucket }) => bucket))]
+  if (watches.every(({ bucket, topic }) => topic === bucket)) return { buckets }
+  return { buckets, topics: [...new Set(watches.map(({ topic }) => topic))] }
 }
 
 /** Whether the relay has kept the subscription, and all its events have arrived. A reply follows the events that it counts. */

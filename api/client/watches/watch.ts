@@ -51,6 +51,15 @@ export interface WatchOptions extends AbortOptions {
   readonly onGap?: ((gap: WatchGap) => void) | undefined
 }
 
+/** As the client itself can watch. */
+export interface WatchTerms extends WatchOptions {
+  /**
+   * In the bucket of locks: the name of the only lock whose releases are wanted. Hosts count events by bucket, so such a watch may
+   * get one twice, and may miss one without a gap.
+   */
+  readonly lock?: string | undefined
+}
+
 export const watchEventsDefault = 10_000
 export const watchEventsMax = 1_000_000
 

@@ -1,13 +1,21 @@
 import { randomBytes } from 'node:crypto'
 import type { Msg, Subscription } from 'nats'
 import { clearInterval, queueMicrotask, realWallMs, setInterval } from '../../../bus/real-time.ts'
-import { eventCountsSubject, eventSubscriptions } from '../../../bus/subjects/subject.ts'
+import { eventCountsSubject, eventSubscriptions, releaseSubject } from '../../../bus/subjects/subject.ts'
 import { textOfBytes } from '../../json-value.ts'
 import { type Counted, EventLedger } from './event-ledger.ts'
 import { EventQueue } from './event-queue.ts'
 import type { ServerConnection } from '../connection/server-connection.ts'
 import type { Interruption } from '../connection/standing-connection.ts'
-import { callBack, eventOf, type GapReason, type NumberedEvent, type StoreEvent, type WatchOptions } from './watch.ts'
+import {
+  callBack,
+  eventOf,
+  type GapReason,
+  type NumberedEvent,
+  type StoreEvent,
+  type WatchOptions,
+  type WatchTerms
+} from './watch.ts'
 
 /** Interval at which the server and the publishers of events are probed while there are watches, in milliseconds. */
 const tickMs = 1_000
@@ -30,6 +38,8 @@ interface Watch {
  */
 interface Stream {
   readonly bucket: string
+  /** If set, the stream has only the events of this lock, and its ledger stays empty. */
+  readonly lock: string | undefined
   readonly tellsGaps: boolean
   /** Never empty. */
   readonly watches: Set<Watch>
@@ -75,9 +85,10 @@ export class Watches {
   }
 
   /** Events of a bucket, until the queue ends. */
-  add(bucket: string, eventsMax: number, options: WatchOptions): EventQueue<StoreEvent> {
-    const tellsGaps = options.onGap !== undefined
-    const stream = this.#streams.get(streamIdOf(bucket, tellsGaps)) ?? this.#open(bucket, tellsGaps)
+  add(bucket: string, eventsMax: number, options: WatchTerms): EventQueue<StoreEvent> {
+    const { lock } = options
+    const tellsGaps = options.onGap !== undefined && lock === undefined
+    const stream = this.#streams.get(streamIdOf(bucket, tellsGaps, lock)) ?? this.#open(bucket, tellsGaps, lock)
     const watch: Watch = { stream, options, readyMs: undefined, queue: new EventQueue(eventsMax, () => this.#remove(watch)) }
     stream.watches.add(watch)
     if (this.#added.push(watch) === 1) queueMicrotask(() => this.#beginAdded())
@@ -119,20 +130,28 @@ export class Watches {
     return [...this.#streams.values()].flatMap(({ watches }) => [...watches])
   }
 
-  #open(bucket: string, tellsGaps: boolean): Stream {
+  #open(bucket: string, tellsGaps: boolean, lock: string | undefined): Stream {
     const ledger = new EventLedger(realWallMs())
-    const stream: Stream = { bucket, tellsGaps, ledger, watches: new Set(), subscriptions: new Map(), unnumbered: new Set() }
-    this.#streams.set(streamIdOf(bucket, tellsGaps), stream)
+    const stream: Stream = {
+      bucket,
+      lock,
+      tellsGaps,
+      ledger,
+      watches: new Set(),
+      subscriptions: new Map(),
+      unnumbered: new Set()
+    }
+    this.#streams.set(streamIdOf(bucket, tellsGaps, lock), stream)
     this.#timer ??= setInterval(() => this.#tick(), tickMs).unref()
     for (const connection of this.#connections) if (connection.isOpen) this.#subscribe(stream, connection)
     return stream
   }
 
   #remove(watch: Watch): void {
-    const { bucket, tellsGaps, watches, subscriptions } = watch.stream
+    const { bucket, lock, tellsGaps, watches, subscriptions } = watch.stream
     watches.delete(watch)
     if (watches.size > 0) return
-    this.#streams.delete(streamIdOf(bucket, tellsGaps))
+    this.#streams.delete(streamIdOf(bucket, tellsGaps, lock))
     for (const ofConnection of subscriptions.values()) for (const each of ofConnection) each.unsubscribe()
     if (this.#streams.size > 0) return
     this.#asked.clear()
@@ -143,7 +162,10 @@ export class Watches {
   #subscribe(stream: Stream, connection: ServerConnection): void {
     // A publisher announces its end only once, possibly before this connection has asked it.
     this.#subscribeToReplies(connection)
-    const subscriptions = eventSubscriptions(this.#options.cluster, stream.bucket).map(subject =>
+    const { cluster } = this.#options
+    const subjects =
+      stream.lock === undefined ? eventSubscriptions(cluster, stream.bucket) : [releaseSubject(cluster, stream.lock)]
+    const subscriptions = subjects.map(subject =>
       connection.subscribe(subject, (error, message) => {
         if (error !== null) {
           for (const { queue } of stream.watches) queue.end(this.#options.errorOf(error, subject))
@@ -216,14 +238,14 @@ export class Watches {
 
   /** A report omits buckets whose count is unknown, and it may answer an earlier request with the same reply subject. */
   #concernedBy({ buckets, hasEnded }: EventCounts, subject: string): Iterable<Stream> {
-    if (hasEnded) return this.#streams.values()
+    if (hasEnded) return [...this.#streams.values()].filter(({ lock }) => lock === undefined)
     const named = Object.keys(buckets).flatMap(bucket => this.#streams.get(streamIdOf(bucket, true)) ?? [])
     return new Set([...named, ...(this.#asked.get(subject) ?? [])])
   }
 }
 
-function streamIdOf(bucket: string, tellsGaps: boolean): string {
-  return `${bucket} ${tellsGaps}`
+function streamIdOf(bucket: string, tellsGaps: boolean, lock = ''): string {
+  return `${bucket} ${tellsGaps} ${lock}`
 }
 
 /** Runs once the server has the subscriptions. If the connection ends first, the next one subscribes again. */
@@ -238,7 +260,8 @@ function begin(watch: Watch): void {
   if (onReady !== undefined) callBack(onReady)
 }
 
-function isNew({ ledger, unnumbered }: Stream, { event, publisher, number }: NumberedEvent): boolean {
+function isNew({ lock, ledger, unnumbered }: Stream, { event, publisher, number }: NumberedEvent): boolean {
+  if (lock !== undefined) return true
   if (publisher !== '') return ledger.take(publisher, number)
   // A context includes the dot of the write, so it is unique.
   const write = `${event.context} ${String(event.key)}`
