@@ -2,7 +2,7 @@
 import session, { type SessionData } from 'express-session'
 import { queueMicrotask } from '../../bus/real-time.ts'
 import type { Bucket } from '../client/bucket.ts'
-import { bad } from '../client/operation-options.ts'
+import { bad, yieldingRead } from '../client/operation-options.ts'
 import { anyValue } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, secondsOf, withDefaults } from './adapted-bucket.ts'
 
@@ -52,7 +52,7 @@ export class CarillonStore extends session.Store {
 
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
     return answer(callback, async () => {
-      const found = await this.#bucket.get(this.#settings.prefix + id)
+      const found = await this.#bucket.get(this.#settings.prefix + id, yieldingRead)
       return found === undefined ? null : this.#renewed(found.value, found.siblings[0]!.expiresMs)
     })
   }
@@ -154,11 +154,14 @@ function isOfRequest(data: SessionData & Partial<session.Session>, id: string): 
 function answer<T>(callback: Callback<T> | undefined, work: () => Promise<T>): Promise<T> {
   if (callback === undefined) return work()
   const callLater: Callback<T> = (...outcome) => queueMicrotask(() => callback(...outcome))
-  return work().then(
+  const answered = work().then(
     result => {
       callLater(null, result)
       return result
     },
     error => callLater(error) as T
   )
+  // Programs may await this too, but `util.promisify` warns about a function that returns a native promise.
+  // oxlint-disable-next-line unicorn/no-thenable
+  return Object.create(Promise.prototype, { then: { value: answered.then.bind(answered) } }) as Promise<T>
 }

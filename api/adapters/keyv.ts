@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { Keyv } from 'keyv'
 import type { Operation } from '../client/calls/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
-import { bad, checkNames } from '../client/operation-options.ts'
+import { bad, checkNames, yieldingRead } from '../client/operation-options.ts'
 import { anyValue, type ValueCodec } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, fitsKey, hashOf, secondsOf, valueIn } from './adapted-bucket.ts'
 
@@ -93,7 +93,7 @@ export class KeyvCarillon extends EventEmitter {
     const names = keys.map(key => this.#nameOf(key))
     return this.#inOrder('read', async () => {
       const sets = names.map(name => this.#unconfirmed.get(name))
-      const reads = await this.#bucket.getMany(names)
+      const reads = await this.#bucket.getMany(names, yieldingRead)
       const values = reads.map(async (read, at) => this.#served(names[at]!, valueIn(read), sets[at]))
       return (await Promise.all(values)) as (Value | undefined)[]
     })
@@ -132,7 +132,7 @@ export class KeyvCarillon extends EventEmitter {
   async #get(key: string): Promise<unknown> {
     const name = this.#nameOf(key)
     const set = this.#unconfirmed.get(name)
-    return this.#served(name, (await this.#bucket.get(name))?.value, set)
+    return this.#served(name, (await this.#bucket.get(name, yieldingRead))?.value, set)
   }
 
   /** @param set the key's unconfirmed set when the read was called @returns undefined if that failed */

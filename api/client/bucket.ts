@@ -59,6 +59,7 @@ import {
   flag,
   ifMatchOf,
   optionNames,
+  readOrderOf,
   readQuorum,
   timeoutOf,
   traceparentOf,
@@ -444,7 +445,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   /** A twin of this bucket that has at most `inFlightMax` calls in flight. */
   #forBatch(): Bucket<T> {
-    return new Bucket(this.name, { ...this.#ports, window: new BatchWindow(this.#ports.inFlightMax) }, this.#codec, this.#session)
+    const window = new BatchWindow(this.#ports.inFlightMax, this.#ports.nowMs)
+    return new Bucket(this.name, { ...this.#ports, window }, this.#codec, this.#session)
   }
 
   /** Runs a write that has a signal. @param write gets a twin of this bucket that obeys the signal, and the other options */
@@ -517,8 +519,9 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       const asked = cached ?? this.#ports.core.get(name, quorum, timeoutMs, traceparent, signal && { signal, request: undefined })
       return finish === undefined ? (asked as Promise<R>) : asked.then(got => finish(got, line))
     }
-    if (signal === undefined) return this.#inTurn(name, 'shared read', timeoutMs, read)
-    return abortable({ signal }, () => this.#inTurn(name, 'shared read', timeoutMs, read))
+    const { order, window } = this.#ports
+    if (signal === undefined) return order.read(name, readOrderOf(options), timeoutMs, read, window)
+    return abortable({ signal }, () => order.read(name, readOrderOf(options), timeoutMs, read, window))
   }
 
   #getMerged(name: Key, key: StoreKey, options: ReadOptions | undefined): Promise<Found<T> | undefined> {

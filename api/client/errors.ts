@@ -131,3 +131,11 @@ export function badRequest(detail: string): BadRequest {
 export function isTemporaryError(error: unknown): error is StoreError {
   return error instanceof StoreError && isTemporary(error.code)
 }
+
+/** Throws the failure of a step that only prepares a write, so the call has changed nothing. */
+export function asRefusal(error: unknown): never {
+  if (!(error instanceof StoreError) || error.outcome === 'refused') throw error
+  const detail =
+    error.outcome === undefined ? error.message : `nothing was changed, since a preparing write failed (${error.message})`
+  throw errorOf({ ...error.fault, detail, outcome: 'refused' })
+}

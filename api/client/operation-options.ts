@@ -14,6 +14,7 @@ import {
 } from '../../actors/coordinator/option-table.ts'
 import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 import type { CallOptions } from './calls/abort.ts'
+import type { ReadOrder } from './calls/key-line.ts'
 import { badRequest } from './errors.ts'
 
 interface CommonOptions extends CallOptions {
@@ -22,7 +23,13 @@ interface CommonOptions extends CallOptions {
 }
 
 /** For the quorum, a number of replicas overrides a named level, and the defaults are the bucket's: see docs/consistency.md. */
-export interface ReadOptions extends CommonOptions, NamedOptions<'read'> {}
+export interface ReadOptions extends CommonOptions, NamedOptions<'read'> {
+  /**
+   * With false, the read neither waits for this client's other calls on the key nor holds them up. It is only sure to see the
+   * writes that have completed. Default true.
+   */
+  readonly ordered?: boolean | undefined
+}
 
 /** For the quorum and the durability, the defaults are the bucket's: see docs/consistency.md. */
 export interface WriteOptions extends CommonOptions, NamedOptions<'write'> {
@@ -66,7 +73,7 @@ const replacing = [...writing, 'context', 'ifMatch'] as const
 const putting = [...replacing, 'create', 'ttl'] as const
 
 export const optionNames = Object.freeze({
-  get: namesOn('read'),
+  get: [...namesOn('read'), 'ordered'],
   put: putting,
   putBytes: [...putting, 'contentType'],
   set: [...writing, 'ifMatch', 'ttl'],
@@ -80,7 +87,17 @@ const etagPattern = /^(?:"([0-9a-f]{1,14})"|([0-9a-f]{1,14})|(\*))$/
 
 /** Checks the options and converts them. @throws {BadRequest} names the option, its value and what was expected */
 export function readQuorum(options: ReadOptions | undefined): QuorumOptions {
-  return options === undefined ? noOptions : quorumOf('read', options, optionNames.get)
+  if (options === undefined) return noOptions
+  const quorum = quorumOf('read', options, optionNames.get)
+  if (readOrderOf(options) !== 'yielding') flag('ordered', options.ordered)
+  return quorum
+}
+
+/** For the gets of adapters, whose frameworks alternate reads and writes of a popular key. */
+export const yieldingRead = Object.freeze({ ordered: 'yielding' satisfies ReadOrder }) as unknown as ReadOptions
+
+export function readOrderOf(options: ReadOptions | undefined): ReadOrder {
+  return options?.ordered ?? true
 }
 
 /** @throws {BadRequest} */

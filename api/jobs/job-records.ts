@@ -12,7 +12,7 @@ import { keyOfText, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { TypedValue } from '../../model/versions/value-coding.ts'
 import type { BucketPorts } from '../client/bucket-ports.ts'
-import { badRequest, errorOf, StorageFull, StoreError, Unavailable } from '../client/errors.ts'
+import { asRefusal, badRequest, errorOf, StorageFull, StoreError, Unavailable } from '../client/errors.ts'
 import { readingOf } from '../client/values/found.ts'
 import { keptJsonType } from '../client/values/kept-type.ts'
 import type { PutOf } from '../client/store-core.ts'
@@ -295,12 +295,4 @@ function putOf(bucket: string, key: string, value: Uint8Array, mode: PutOf['mode
     ttlSeconds,
     isBookkeeping: isMarked
   }
-}
-
-/** Throws the failure of a step before the commit, which has changed neither value nor jobs. */
-export function asRefusal(error: unknown): never {
-  if (!(error instanceof StoreError) || error.outcome === 'refused') throw error
-  const detail =
-    error.outcome === undefined ? error.message : `nothing was changed, since a preparing write failed (${error.message})`
-  throw errorOf({ ...error.fault, detail, outcome: 'refused' })
 }

@@ -2,11 +2,11 @@ import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type JobRecord, updated } from '../../model/jobs/job-record.ts'
 import { ordinaryBucketFault } from '../../model/key.ts'
-import { badRequest, errorOf } from '../client/errors.ts'
+import { asRefusal, badRequest, errorOf } from '../client/errors.ts'
 import { valid } from '../request-members.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
 import type { IntakePorts, JobIntake } from './job-intake.ts'
-import { asRefusal, JobRecords, misfitError, type RecordPorts } from './job-records.ts'
+import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
 import { jobRequestOf, type JobWrite } from './job-request.ts'
 
 /** What a door provides for one request. */

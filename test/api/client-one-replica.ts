@@ -34,7 +34,7 @@ export class OneReplica {
     if (request.ifMatch !== '' && (!exists || digestOf(bytes).toString(16) !== request.ifMatch))
       return this.#refused('precondition_failed')
     const dot = { vnode: 77, counter: ++this.#counter }
-    const seen = request.context ?? (isPut && request.mode !== 'create' ? emptyContext : (local?.context ?? emptyContext))
+    const seen = request.context ?? (isPut && request.mode === 'put' ? emptyContext : (local?.context ?? emptyContext))
     const after = write(local ?? emptySiblings, seen, {
       ...dot,
       value: isPut ? request.value.slice() : new Uint8Array(0),

@@ -6,12 +6,24 @@ import { Waiting } from '../requests/timeout-wheel.ts'
 /**
  * Which neighbours on its key a call may run beside.
  * - `alone`: none.
- * - `update`: none, and it waits without a time limit.
+ * - `update`: none, and it never passes the function of another call.
  * - `set`, `put`: those of its kind, if `burstTail` more of them follow.
  * - `shared …`: those of exactly its kind, since their order does not change what is stored.
  */
 export type CallKind = 'alone' | 'update' | 'set' | 'put' | `shared ${string}`
 
+/**
+ * How a read is ordered with the other calls on its key.
+ * - `true`: like any call.
+ * - `false`: not at all, as if another client made it.
+ * - `yielding`: it follows earlier writes, but in a crowded line it does not hold up later ones, and may see them.
+ */
+export type ReadOrder = boolean | 'yielding'
+
+/** Waiting calls from which a line is crowded. Higher: readers of the adapters wait longer. Lower: more of them see later writes. */
+const crowdedCallsMin = 8
+/** Waiting calls from which an overdue line refuses new ones. Higher: longer waits behind slow functions. Lower: more refusals. */
+const overdueCallsMin = 16
 /** The last writes of a burst, which run one at a time. Higher: a burst takes more round trips. Lower: more of it is concurrent. */
 const burstTail = 16
 /** Most writes of a burst in flight. Higher: fewer round trips, but each write waits longer at its host. */
@@ -40,6 +52,12 @@ export class KeyCall extends Waiting {
   bytes = 0
   /** Undefined while it waits for a clear. */
   line: KeyLine | undefined = undefined
+  /** When it joined its line. */
+  sinceMs = 0
+  /** Whether it has waited for its `timeoutMs`. That is excused once if the program was blocked meanwhile. */
+  overdue: 'no' | 'excused' | 'yes' = 'no'
+  /** The caller's promise. Set if the call has had to wait. */
+  result: Promise<unknown> | undefined = undefined
   /** Settles the caller's promise. Set exactly while the call waits. */
   resolve: ((result: Promise<unknown>) => void) | undefined = undefined
   context: AsyncResource | undefined = undefined
@@ -60,8 +78,10 @@ export class KeyCall extends Waiting {
 /** The calls on one key: some of one kind that run, and the others in order. Calls wait only while some run. */
 export class KeyLine {
   readonly key: Key
-  /** Hash of the key; undefined for the calls that pass a callback. */
+  /** Hash of the key; undefined if this is not the key's own line. */
   readonly hash: number | undefined
+  /** Whether it has only a read that is not ordered with other calls. */
+  isAside = false
   /** The line of another key with the same hash. */
   collision: KeyLine | undefined = undefined
   running = 0
@@ -69,11 +89,19 @@ export class KeyLine {
   unsent = 0
   /** Kind of the running calls. */
   kind: CallKind = 'alone'
-  /** When the line last made progress while calls waited. */
+  /** Timeout of the call that started last. */
+  timeoutMs = 0
+  /** When a call last ended with an answer of the hosts while others waited. */
+  servedMs = Number.NEGATIVE_INFINITY
+  /** When the line last made progress while calls waited, also within a call. Never before `servedMs`. */
   movedMs = Number.NEGATIVE_INFINITY
+  /** Whether the call that ended last was not served. */
+  isStalled = false
   callbacks: Set<Callback> | undefined = undefined
   first: KeyCall | undefined = undefined
   #last: KeyCall | undefined = undefined
+  /** Number of waiting calls. */
+  length = 0
 
   constructor(key: Key, hash?: number) {
     this.key = key
@@ -93,7 +121,19 @@ export class KeyLine {
     return following === burstTail
   }
 
+  /** Whether a new call would only lengthen a wait that is already beyond its timeout. */
+  isOverdueFor({ timeoutMs }: KeyCall, nowMs: number): boolean {
+    return this.length >= overdueCallsMin && this.first!.overdue === 'yes' && nowMs - this.first!.sinceMs >= timeoutMs
+  }
+
+  /** The write that a yielding read follows instead of joining the line. Not an update, whose function may await the read. */
+  get crowdedWrite(): KeyCall | undefined {
+    const last = this.length >= crowdedCallsMin ? this.#last : undefined
+    return last?.kind === 'shared read' || last?.kind === 'update' ? undefined : last
+  }
+
   push(call: KeyCall): void {
+    this.length += 1
     call.line = this
     call.ahead = this.#last
     if (this.#last === undefined) this.first = call
@@ -103,6 +143,7 @@ export class KeyLine {
 
   remove(call: KeyCall): void {
     const { ahead, behind } = call
+    this.length -= 1
     if (ahead === undefined) this.first = behind
     else ahead.behind = behind
     if (behind === undefined) this.#last = ahead

@@ -1,13 +1,13 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { assert } from '../../../model/assertion.ts'
 import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
-import { type Key, positionOf } from '../../../model/key.ts'
+import { type Key, keyText, positionOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
 import { IdTable } from '../../../runtime/id-table.ts'
-import type { BatchWindow } from './batch-window.ts'
-import { errorOf, StoreError } from '../errors.ts'
-import { type BeforeClears, type Callback, type CallKind, KeyCall, KeyLine, waitsFor } from './key-line.ts'
+import { type BatchWindow, isStall } from './batch-window.ts'
+import { AbortError, errorOf } from '../errors.ts'
+import { type BeforeClears, type Callback, type CallKind, KeyCall, KeyLine, type ReadOrder, waitsFor } from './key-line.ts'
 import type { StoreCore } from '../store-core.ts'
 import { TimeoutWheel } from '../requests/timeout-wheel.ts'
 
@@ -21,8 +21,6 @@ interface Clear {
   hasBegun: boolean
 }
 
-/** Failures that do not show that the hosts serve the key. */
-const stalledCodes: readonly string[] = ['timeout', 'unavailable', 'quorum_unavailable', 'aborted']
 const nothing = (): Promise<void> => Promise.resolve()
 
 /**
@@ -41,6 +39,8 @@ export class KeyOrder {
   #batched = 0
   /** Size of the values of the other waiting calls. */
   #waitingBytes = 0
+  /** Reads that wait for a write outside its line. */
+  #yielding = 0
   readonly #wheel: TimeoutWheel<KeyCall>
   /** Oldest first. */
   #clears: readonly Clear[] = []
@@ -62,7 +62,7 @@ export class KeyOrder {
 
   /** Number of calls that wait for earlier ones. */
   get waiting(): number {
-    return this.#waiting.size
+    return this.#waiting.size + this.#yielding
   }
 
   /** If true, a call on the key would have to follow no other. */
@@ -92,6 +92,21 @@ export class KeyOrder {
     return this.#enter(call, clear ?? this.#lineFor(call)) as Promise<T>
   }
 
+  /** As `run`, for a read. */
+  read<T>(key: Key, order: ReadOrder, timeoutMs: number, work: (line: KeyLine) => Promise<T>, window?: BatchWindow): Promise<T> {
+    if (order === true || (order === 'yielding' && (this.#waiting.size === 0 || this.#clears.length > 0)))
+      return this.run(key, 'shared read', timeoutMs, work, window)
+    const call = new KeyCall(key, 'shared read', timeoutMs, work, window, this.#caller())
+    if (order === false) return this.#startAside(call) as Promise<T>
+    const inLine = (): Promise<T> => this.run(key, call.kind, timeoutMs, work, window)
+    const line = call.caller === undefined ? lineAmong(this.#lines.get(positionOf(key)), key) : undefined
+    const write = line?.crowdedWrite
+    if (write === undefined || this.#whyRefused(call, line) !== undefined) return inLine()
+    this.#yielding += 1
+    // A write that has failed may never have had its turn, so earlier ones can still be running.
+    return write.result!.finally(() => (this.#yielding -= 1)).then(() => this.#startAside(call) as Promise<T>, inLine)
+  }
+
   /** Runs a function of the program within the work of a call. The function may itself make calls on the key. */
   async callBack<T>(line: KeyLine, run: () => T | Promise<T>): Promise<T> {
     const passing = new KeyLine(line.key)
@@ -103,7 +118,7 @@ export class KeyOrder {
       return await this.#current.run(callback, run)
     } finally {
       callback.state = 'ended'
-      if (passing.running > 0) await this.#wait(new KeyCall(line.key, 'update', 0, nothing), passing)
+      if (passing.running > 0) await this.#wait(new KeyCall(line.key, 'update', Number.POSITIVE_INFINITY, nothing), passing)
       line.callbacks.delete(callback)
       line.movedMs = this.#clock.now()
       this.#callbacks.delete(callback)
@@ -183,16 +198,25 @@ export class KeyOrder {
 
   #enter(call: KeyCall, place: KeyLine | Clear): Promise<unknown> {
     if (place instanceof KeyLine && place.admits(call)) return this.#start(call, place)
-    const size = this.#waiting.size - this.#batched
+    const why = this.#whyRefused(call, place instanceof KeyLine ? place : undefined)
+    return why === undefined ? this.#wait(call, place) : refusal(call, why)
+  }
+
+  /** @returns undefined if the call may wait */
+  #whyRefused(call: KeyCall, line: KeyLine | undefined): Fault | undefined {
+    const nowMs = this.#clock.now()
+    // A function's call on its own key belongs to a call that was accepted.
+    if (line?.isOverdueFor(call, nowMs) === true && call.caller?.line.key !== call.key) return overdue(call, line, nowMs)
+    const size = this.waiting - this.#batched
     const limit = this.#waitingBytes < limits.clientCallBytesMax ? this.#waitingMax : limits.clientRequestsMax
-    if (size < limit) return this.#wait(call, place)
+    if (size < limit) return undefined
     const detail = `${size} operations are waiting for others on their keys, over the limit of ${limit}: wait for some to complete`
-    return refusal(call, fault('overloaded', detail, { limit, size }))
+    return fault('overloaded', detail, { limit, size })
   }
 
   #wait(call: KeyCall, place: KeyLine | Clear): Promise<unknown> {
     if (this.#isClosed) return refusal(call, closed)
-    return new Promise(resolve => {
+    call.result = new Promise(resolve => {
       call.resolve = resolve
       // Spans and the program's own functions belong to the caller's context, not to that of the call before.
       call.context = new AsyncResource('CarillonCall')
@@ -202,47 +226,56 @@ export class KeyOrder {
       else this.#waitingBytes += call.bytes
       if (place instanceof KeyLine) return this.#join(call, place)
       place.held.add(call)
-      if (call.timeoutMs < this.#timeoutMs) this.#startTimer(call)
+      if (call.timeoutMs < this.#timeoutMs && call.kind !== 'update') this.#startTimer(call)
     })
+    return call.result
   }
 
   #join(call: KeyCall, line: KeyLine): void {
     line.push(call)
+    call.sinceMs = this.#clock.now()
+    call.overdue = 'no'
     this.#startTimer(call)
     if (line.first === call) this.#advance(line)
   }
 
   #startTimer(call: KeyCall): void {
     this.#wheel.remove(call)
-    if (call.kind !== 'update') this.#wheel.add(call, this.#clock.now() + call.timeoutMs)
+    if (Number.isFinite(call.timeoutMs)) this.#wheel.add(call, this.#clock.now() + call.timeoutMs)
   }
 
-  #deadlineOf({ dueMs, timeoutMs }: KeyCall, { movedMs }: KeyLine): number {
-    return Math.max(dueMs, Math.max(movedMs, this.#core.resumedMs) + timeoutMs)
+  #deadlineOf({ sinceMs, timeoutMs }: KeyCall, { movedMs }: KeyLine): number {
+    return Math.max(sinceMs, movedMs, this.#core.resumedMs) + timeoutMs
   }
 
   /** Starts the calls whose turn has come. */
   #advance(line: KeyLine): void {
     for (let call = line.first; call !== undefined && line.admits(call); call = line.first) {
-      const isLate = call.kind !== 'update' && this.#deadlineOf(call, line) <= this.#clock.now()
-      if (isLate && line.running === 0) this.#fail(call, timedOut(call))
+      if (line.running === 0 && this.#deadlineOf(call, line) <= this.#clock.now()) this.#fail(call, timedOut(call))
       else this.#stopWaiting(call)(this.#start(call, line))
     }
     if (line.running === 0) this.#forget(line)
+  }
+
+  #startAside(call: KeyCall): Promise<unknown> {
+    const line = new KeyLine(call.key)
+    line.isAside = true
+    return this.#start(call, line)
   }
 
   #start(call: KeyCall, line: KeyLine): Promise<unknown> {
     assert(line.running === 0 || line.kind === call.kind, 'calls of different kinds never run together on a key')
     line.running += 1
     line.kind = call.kind
+    line.timeoutMs = call.timeoutMs
     call.line = line
     call.caller?.calls.add(call)
     // A merge within a batch must not wait for the room that its own read takes.
-    const result =
-      call.window === undefined || line.hash === undefined ? begin(call, line) : this.#beginIn(call.window, call, line)
+    const window = line.hash !== undefined || line.isAside ? call.window : undefined
+    const result = window === undefined ? begin(call, line) : this.#beginIn(window, call, line)
     result.then(
-      () => this.#end(call, line, true),
-      error => this.#end(call, line, !(error instanceof StoreError && stalledCodes.includes(error.code)))
+      () => this.#end(call, line, undefined),
+      error => this.#end(call, line, error)
     )
     return result
   }
@@ -250,16 +283,21 @@ export class KeyOrder {
   #beginIn(window: BatchWindow, call: KeyCall, line: KeyLine): Promise<unknown> {
     if (window.hasRoom) return window.run(() => begin(call, line))
     line.unsent += 1
-    return window.run(() => {
+    return window.runLater(() => {
       line.unsent -= 1
+      if (window.hasStalledFor(call.timeoutMs)) return refusal(call, batchTimedOut(call))
       if (line.first !== undefined) line.movedMs = this.#clock.now()
       return begin(call, line)
     })
   }
 
-  #end(call: KeyCall, line: KeyLine, isProgress: boolean): void {
+  #end(call: KeyCall, line: KeyLine, error: unknown): void {
     call.caller?.calls.delete(call)
-    if (isProgress && line.first !== undefined) line.movedMs = this.#clock.now()
+    if (line.first !== undefined && !(error instanceof AbortError)) {
+      line.isStalled = isStall(error)
+      // The steps of a call that was not served were no progress: hosts may answer each update's read, and none of the writes.
+      line.movedMs = line.servedMs = line.isStalled ? line.servedMs : this.#clock.now()
+    }
     if (--line.running === 0) this.#advance(line)
   }
 
@@ -267,13 +305,17 @@ export class KeyOrder {
     const { line, timeoutMs, resolve } = call
     if (resolve === undefined) return
     if (line === undefined) return this.#fail(call, timedOut(call))
+    call.overdue = call.overdue === 'no' && this.#core.resumedMs > call.sinceMs ? 'excused' : 'yes'
     const deadlineMs = this.#deadlineOf(call, line)
     if (deadlineMs > this.#clock.now()) return this.#wheel.add(call, deadlineMs)
     const [callback] = line.callbacks ?? []
-    if (timeoutMs < this.#timeoutMs || (callback === undefined && line.unsent === 0)) {
+    const waitsForProgram = callback !== undefined || line.unsent > 0
+    // An update may take many steps and pauses. It fails by itself as soon as one of its requests is not answered in time.
+    const followsUpdate = line.kind === 'update' && line.timeoutMs <= timeoutMs && !line.isStalled
+    if (call.kind === 'update' ? !waitsForProgram && !followsUpdate : !waitsForProgram || timeoutMs < this.#timeoutMs) {
       this.#fail(call, timedOut(call))
       this.#advance(line)
-    } else if (callback?.state === 'running') this.#pass(callback)
+    } else if (callback?.state === 'running' && call.kind !== 'update') this.#pass(callback)
     else this.#startTimer(call)
   }
 
@@ -315,11 +357,14 @@ export class KeyOrder {
   // ---- the table of lines
 
   #lineFor(call: KeyCall): KeyLine {
-    const hash = positionOf(call.key)
+    const { key, caller } = call
+    // The merge of a read outside the line writes back outside it, too.
+    if (caller?.line.isAside === true && caller.line.key === key) return caller.passing.lineFor(call, this.#beforeClears)
+    const hash = positionOf(key)
     const head = this.#lines.get(hash)
-    for (let line = head; line !== undefined; line = line.collision)
-      if (line.key === call.key) return line.lineFor(call, this.#beforeClears)
-    const line = new KeyLine(call.key, hash)
+    const known = lineAmong(head, key)
+    if (known !== undefined) return known.lineFor(call, this.#beforeClears)
+    const line = new KeyLine(key, hash)
     line.collision = head
     this.#lines.set(hash, line)
     return line
@@ -344,6 +389,13 @@ export class KeyOrder {
   }
 }
 
+/** @param head the first of the lines with the key's hash */
+function lineAmong(head: KeyLine | undefined, key: Key): KeyLine | undefined {
+  let line = head
+  while (line !== undefined && line.key !== key) line = line.collision
+  return line
+}
+
 function begin(call: KeyCall, line: KeyLine): Promise<unknown> {
   try {
     return call.context === undefined ? call.work(line) : call.context.runInAsyncScope(call.work, undefined, line)
@@ -354,11 +406,27 @@ function begin(call: KeyCall, line: KeyLine): Promise<unknown> {
 
 const closed = fault('unavailable', closedDetail)
 
-function timedOut({ timeoutMs }: KeyCall): Fault {
-  return fault(
-    'timeout',
-    `an earlier call on the key did not complete within ${timeoutMs} ms, so this one was not sent: try again`
-  )
+const keyCharactersMax = 160
+
+function shownKey(key: Key): string {
+  return JSON.stringify(keyText(key).slice(0, keyCharactersMax))
+}
+
+function timedOut({ key, timeoutMs }: KeyCall): Fault {
+  const what = `an earlier call on the key ${shownKey(key)} did not complete within ${timeoutMs} ms`
+  return fault('timeout', `${what}, so this one was not sent: try again`)
+}
+
+function batchTimedOut({ timeoutMs }: KeyCall): Fault {
+  return fault('timeout', `no operation of the batch was served for ${timeoutMs} ms, so this one was not sent: try again`)
+}
+
+function overdue({ key, timeoutMs }: KeyCall, { first, length }: KeyLine, nowMs: number): Fault {
+  const size = Math.round(nowMs - first!.sinceMs)
+  const detail =
+    `${length} calls wait for their turn on the key ${shownKey(key)}, the first for ${size} ms, over the timeout of ` +
+    `${timeoutMs} ms: read the key with { ordered: false }, make fewer calls on it, or raise timeoutMs`
+  return fault('overloaded', detail, { limit: timeoutMs, size })
 }
 
 function refusal({ kind }: KeyCall, why: Fault): Promise<never> {

@@ -2,7 +2,7 @@ import type { Got, QuorumOptions, Written } from '../../../actors/coordinator/co
 import { noOptions } from '../../../actors/coordinator/option-table.ts'
 import { fault } from '../../../model/fault.ts'
 import type { AbortOptions } from './abort.ts'
-import { errorOf, KeyExists, PreconditionFailed, type StoreError } from '../errors.ts'
+import { asRefusal, errorOf, KeyExists, PreconditionFailed, type StoreError } from '../errors.ts'
 import { etagOf } from '../../reading.ts'
 import type { Ttl } from '../operation-options.ts'
 import { storedOf, type Reading, type Stored } from '../values/found.ts'
@@ -15,7 +15,7 @@ export interface UpdateOptions<T> extends AbortOptions {
   readonly merge?: ((values: readonly T[]) => T) | undefined
   /** Most attempts to read and write; default 64. */
   readonly attempts?: number | undefined
-  /** Timeout of each read and each write; default: the client's `timeoutMs`. */
+  /** Timeout of each read and each write, and of a wait behind calls that make no progress; default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
   /** Default: the bucket's own, as for a put. `keep` leaves the expiry as it is. */
   readonly ttl?: Ttl | undefined
@@ -76,8 +76,8 @@ export async function update<T>(
 ): Promise<Updated<T> | undefined> {
   for (let attempts = 1; ; attempts += 1) {
     const startedMs = key.nowMs()
-    let { got, reading } = await key.read(attempts === 1 ? noOptions : byCoordinator)
-    if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator))
+    let { got, reading } = await key.read(attempts === 1 ? noOptions : byCoordinator).catch(asRefusal)
+    if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator).catch(asRefusal))
     if (key.staysDeleted?.(got) === true) return undefined
     const isNew = reading.versions.length === 0
     const value = await key.callBack(async () => change(isNew ? undefined : await oneOf(key, reading, merge)))
@@ -108,7 +108,7 @@ export function pauseMsOf(attempts: number, tookMs: number): number {
 async function oneOf<T>(key: UpdatedKey<T>, reading: Reading, given: UpdateOptions<T>['merge']): Promise<T> {
   const values = key.valuesOf(reading)
   if (values.length === 1) return values[0]!
-  const merge = given ?? (await key.merge())
+  const merge = given ?? (await key.merge().catch(asRefusal))
   if (merge !== undefined) return merge(values)
   const detail =
     `the key has ${values.length} concurrent values, and update() would keep one of them: ` +
