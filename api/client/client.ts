@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { dataThreadOf, type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import { onClosed } from '../../bus/nats/borrowed-connection.ts'
-import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import type { ThreadAddress } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { DirectOptions } from '../../bus/links/direct-links.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
@@ -19,6 +19,7 @@ import { timeoutAfter } from './requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf, shortageError } from './errors.ts'
 import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
+import { Greetings } from './connection/greetings.ts'
 import { HostsTime } from './connection/hosts-time.ts'
 import { RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
@@ -31,8 +32,6 @@ const loadSpans = lazily(() => import('./requests/client-spans.ts'), 'fewModules
 
 const ringTimeoutMs = 1_000
 const retryPauseMs = 100
-/** Further threads ask for the client's clock at its first write. */
-const greetedThreadsMax = 256
 
 /**
  * Connects to a cluster. Resolves once a server has answered and the ring is known; afterwards the client reconnects by itself.
@@ -190,11 +189,8 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   opened.push(core)
   openCore = core
   const time = new HostsTime(systemClock, refresh)
-  const fetchRing = (): Promise<RingView> =>
-    connection.ring(ringTimeoutMs, time).catch(error => {
-      opening.lastError = error as Error
-      throw error
-    })
+  const greetings = new Greetings(systemClock, settings.timeoutMs, thread => bus.greet(thread))
+  const fetchRing = (): Promise<RingView> => ringFrom(connection, time, greetings, opening)
   const source: RingSource = new RingSource(systemClock, fetchRing, latest => {
     warnOfUnknownZone(settings.zone, latest, view)
     view = latest
@@ -206,7 +202,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   // If no host answers yet, the source repeats the request by itself.
   await Promise.race([source.refresh().catch(() => checkRing(connection, settings, place)), core.ready()])
   await core.ready()
-  if (await checkAccess(connection, settings, view!, core)) await bus.greet(threadsToGreet(view!))
+  if (await checkAccess(connection, settings, view!, core)) await greetings.begin(view!)
   const unfollow = settings.connection && onClosed(settings.connection, () => void store.close())
   const ports: StorePorts = {
     core,
@@ -226,6 +222,21 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   }
   const store = new Store(ports, settings)
   return store
+}
+
+async function ringFrom(
+  connection: ClusterConnection,
+  time: HostsTime,
+  greetings: Greetings,
+  opening: Opening
+): Promise<RingView> {
+  const askedMs = systemClock.now()
+  const view = await connection.ring(ringTimeoutMs, time).catch(error => {
+    opening.lastError = error as Error
+    throw error
+  })
+  greetings.heard(view, systemClock.now() - askedMs)
+  return view
 }
 
 /** What the hosts send with the ring: their time, and their limit on sizes. */
@@ -248,12 +259,6 @@ async function checkRing({ current }: ClusterConnection, settings: ClientSetting
   if (current === undefined || place.application !== undefined) return
   const missing = await missingRing(current, settings, place.awaitsHost === true || !isOnOwnNats(settings))
   if (missing !== undefined) throw errorOf(missing)
-}
-
-function threadsToGreet({ hosts }: RingView): ThreadAddress[] {
-  const threadsOf = (host: HostView) =>
-    Array.from({ length: host.threads }, (_, at) => threadAddressOf(host.name, dataThreadOf(host, at)))
-  return hosts.filter(isReachable).flatMap(threadsOf).slice(0, greetedThreadsMax)
 }
 
 /** @returns whether the client may send requests for data */

@@ -53,6 +53,8 @@ export class CreditAccount {
   isAsked = false
   /** This side wants an answer, to learn the other's clock. */
   asks = false
+  /** This side has asked unprompted. It answers the next note, so that the other side also knows how long a round trip takes. */
+  isGreeted = false
   isOwing = false
   /** The clock of the side that keeps the account `peer`. */
   clock = new PeerClock()
@@ -141,7 +143,8 @@ export class CreditLedger {
       }
     }
     assert(account.inFlight <= inFlight, 'a note never takes credit away, whatever its numbers')
-    if (isAsking) account.isAsked = true
+    if (isAsking || account.isGreeted) account.isAsked = true
+    account.isGreeted = false
     this.#listIfOwed(account)
     return account
   }

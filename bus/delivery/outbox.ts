@@ -221,8 +221,9 @@ export class Outbox {
   /** Asks a thread for its clock. @returns a function that tells whether it has answered */
   greet(thread: ThreadAddress): () => boolean {
     const destination = this.#byThread.get(thread) ?? this.#addThread(thread)
+    if (destination.account !== undefined) destination.account.isGreeted = true
     this.#sendNow(destination, true)
-    return () => destination.account?.isMutual === true
+    return () => destination.account?.isGreeted !== true
   }
 
   /** Whether `flush` has nothing to emit. */

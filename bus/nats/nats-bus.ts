@@ -16,7 +16,7 @@ import type { Credentials } from '../server/nats-config.ts'
 import { forEndpoints, type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
-import { performance, queueMicrotask, wait } from '../real-time.ts'
+import { performance, queueMicrotask } from '../real-time.ts'
 import { replyOf, type Route, Routes } from './routes.ts'
 import {
   clientHost,
@@ -32,9 +32,6 @@ import {
 import { isUserInbox, senderOf, userLinkSubject } from '../subjects/user-subject.ts'
 
 const closeMsMax = 2_000
-/** How long `greet` waits for threads that are frozen or far away, and how often it looks. */
-const greetMsMax = 100
-const greetPollMs = 2
 const locateMsMax = 1_000
 
 export interface NatsBusOptions extends NatsLogin {
@@ -235,12 +232,9 @@ export class NatsBus implements Bus {
     await this.#homeConnection.ready()
   }
 
-  /** Learns the clocks of these threads while the program is idle, so that its first writes need no round trip for that. */
-  async greet(threads: readonly ThreadAddress[]): Promise<void> {
-    if (!this.connected) return
-    const answers = threads.map(thread => this.#outbox.greet(thread))
-    const untilMs = performance.now() + greetMsMax
-    while (!answers.every(hasAnswered => hasAnswered()) && performance.now() < untilMs) await wait(greetPollMs)
+  /** Asks a thread for its clock. @returns a function that tells whether it has answered */
+  greet(thread: ThreadAddress): () => boolean {
+    return this.connected ? this.#outbox.greet(thread) : () => false
   }
 
   /**

@@ -462,8 +462,10 @@ func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings 
 			}
 			// A host of 0.8.0 refuses any deadline, and a host whose clock is ahead gives up early. Neither may fail the update.
 			isEarly := hasDeadline && reply != nil && time.Since(sent) < c.options.Timeout
-			if failure.Outcome == "indeterminate" {
+			if failure.Outcome == "indeterminate" && hasDeadline {
 				doubtEnds = sent.Add(c.options.Timeout + lateMargin)
+			} else if failure.Outcome == "indeterminate" {
+				doubtEnds = sent.Add(2*c.options.Timeout + time.Second) // It may first wait out a short freeze of its host.
 			} else if isEarly && strings.Contains(strings.ToLower(failure.Detail), "deadline") {
 				c.deadlineRefused.Store(&sent)
 				hasDeadline = false

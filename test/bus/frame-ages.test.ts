@@ -160,6 +160,16 @@ t.test('ages: a sender has greeted, and dates a message only as it leaves → it
   t.strictSame(b.read(a), [0])
 })
 
+t.test('ages: a distant sender has greeted → its first message needs no second round trip', async t => {
+  const { a, b, pass } = strangers()
+  const travel = (from: End, to: End): number[] => (pass(150), to.read(from))
+  a.outbox.greet(b.thread)
+  t.strictSame([travel(a, b), travel(b, a), travel(a, b)], [[], [], []])
+  t.strictSame(b.frames, [], 'the greeting has ended')
+  a.add(b, { budget: 500 })
+  t.strictSame(travel(a, b), [300])
+})
+
 t.test('ages: the receiver forgets its many senders while a message waits for its age → it still arrives', async t => {
   const { a, b } = strangers()
   a.add(b)
