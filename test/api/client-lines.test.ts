@@ -114,15 +114,24 @@ t.test('line: the hosts are silent → updates are refused within two timeouts, 
   t.equal(await rig.run(bucket.get('k')), undefined)
 })
 
+t.test('line: an update waits behind a call with a longer timeout that hangs → it is refused after its own', async t => {
+  const { store, cluster, errorOf } = storeRig({}, () => undefined)
+  const bucket = store.bucket('b')
+  void rejection(bucket.update('k', () => 1, { timeoutMs: 60_000 }))
+  fits(t, await errorOf(bucket.update('k', () => 2)), { code: 'timeout', outcome: 'refused' })
+  t.ok(cluster.clock.now() < 2_100)
+})
+
 t.test('line: reads are answered, but each write fails slowly → waiting updates are refused', async t => {
   const { store, cluster, replica, run } = storeRig()
   cluster.answer = (request, thread, envelope) => {
     if (request.kind !== 'put') return replica.answer(request, thread, envelope)
     const why = refusalOf(fault('quorum_unavailable', 'no disk answers', { outcome: 'indeterminate' }))
-    cluster.clock.after(1_500, () => cluster.reply(thread.split('.')[0]!, request.replyTo, why))
+    cluster.clock.after(1_500, () => (cluster.reply(thread.split('.')[0]!, request.replyTo, why), cluster.flush()))
     return undefined
   }
   const errors = await run(Promise.all(times(6, () => rejection(store.bucket('b').update('k', () => 1)))))
+  t.equal(errors[1]!.code, 'quorum_unavailable')
   fits(
     t,
     errors.slice(2),
