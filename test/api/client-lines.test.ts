@@ -193,6 +193,7 @@ t.test('express-session: a call with a callback → promisify has no reason to w
   const saved = sessions.set('id', data, () => {})
   t.notOk(types.isPromise(saved))
   await saved.finally(() => {})
+  // oxlint-disable-next-line typescript/no-misused-promises -- programs do this
   t.same(await promisify(sessions.get.bind(sessions))('id'), data)
   t.same(await sessions.get('id', () => {}).catch(() => {}), data)
 })

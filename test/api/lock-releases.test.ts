@@ -42,7 +42,7 @@ t.test(
         headers: { 'Carillon-TTL': '60', ...key }
       })
       await client.request('carillon.kv.delete._locks', {
-        headers: { 'Carillon-If-Match': header(taken, 'Carillon-ETag')!, ...key }
+        headers: { 'Carillon-If-Match': header(taken, 'Carillon-ETag'), ...key }
       })
     }
     await until('the last release is heard', () => heard.at(-1)!.length > 0 && all!.length >= names.length)
