@@ -1,7 +1,7 @@
 import { createContext } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { ClusterShown } from '../ops/cluster/cluster.ts'
-import { awayNames } from '../ops/cluster/host-states.ts'
+import { absentNames, awayNames } from '../ops/cluster/host-states.ts'
 import type { Finding } from '../ops/findings/finding.ts'
 import type { HostHistoryShown } from '../ops/history/history.ts'
 import type { ReachOfHosts } from '../ops/reach/reach.ts'
@@ -41,6 +41,6 @@ export function useWatched(cluster: ClusterShown | undefined): Watched | undefin
     awayBefore.current = away
   }, [away])
   if (cluster === undefined) return undefined
-  const others = [...diskConcerns(figures), ...limitConcerns(figures), ...reachConcerns(reach.value)]
+  const others = [...diskConcerns(figures, absentNames(cluster.hosts)), ...limitConcerns(figures), ...reachConcerns(reach.value)]
   return { health: healthOf(cluster, changes, others, findings), figures }
 }

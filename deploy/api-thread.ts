@@ -58,15 +58,16 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const gate = new Gate(host.token, settings.users, certificateSecretOf(host))
   const silences = silencesOf(settings, connection, logOf(seat.log, 'nats'), metrics)
   const adminDoor = openAdminDoor(host, connection, admin, seat.log, audit, gate, silences)
+  const observeView = observeRing(metrics, () => core.view)
   const subscription = followRing(core, systemClock, host.name, view => {
     feed.viewChanged(view)
     adminDoor.follow(view)
+    observeView(view)
   })
   const probe = new HostProbe({ core, host: host.name, threads: settings.threads, clock: systemClock, log: seat.log, metrics })
   let stall: string | undefined
   const readiness = () => withStall(readinessOf(core.view, host.name, probe), stall)
   metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(readiness().ready))
-  observeRing(metrics, () => core.view)
   observeUtilization(metrics, systemClock, 'api', () => ({ turns: core.turns, items: core.figures().requests, upkeepMs: 0 }))
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)

@@ -15,6 +15,7 @@ const meanings: Readonly<Record<Code, string>> = {
   founding: 'some founding hosts have not joined',
   datacenter_leaving: 'the removal of a datacenter is not complete',
   host_away: 'a host does not answer the others',
+  healed_to_two: 'the cluster has [healed](healing.md) to two hosts, and still lacks its third',
   host_degraded: 'a host’s disk is slow or hangs',
   network_slow: 'a host’s round trips are slow',
   host_unready: 'a host’s own test requests fail',
@@ -94,10 +95,11 @@ const meanings: Readonly<Record<Code, string>> = {
 const members: Readonly<Record<HealthCode, string>> = {
   no_quorum: '`partitions`, `of`; `dc` if there are several',
   no_room:
-    '`full` (the hosts), `partitions` that refuse writes, `of`; `blocking`, if hosts [stop the puts of all their keys](failure-modes.md#a-disk-is-full-or-fails)',
+    '`full` (the hosts), `partitions` that refuse writes, `of`; `blocking`, if hosts [stop the puts of all their keys](failure-modes.md#a-disk-is-full-or-fails); `inside`, if all have room inside their tables',
   founding: '`joined`, `of`',
   datacenter_leaving: '`dc`, `phase`: `closed` or `removed`',
   host_away: '`state`: `suspect` or `down`; `stopped` if it had announced a stop',
+  healed_to_two: '`without`: the hosts that were taken out',
   host_degraded: '`cause`: `disk_slow` or `disk_hangs`; `piled_up`',
   network_slow: '',
   host_unready: '`missing`, as in `/readyz`; `strain`, if load may be the cause: `overloaded` or `late`',

@@ -10,7 +10,7 @@ import { ringOf } from '../../model/ring/ring.ts'
 import { formTeams } from '../../model/ring/teams.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
-import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
+import { type BucketTable, defaultsIn, highestN } from '../ring/bucket-table.ts'
 import { markOf, type MarkReport, withMarks, withReturns } from './degraded-hosts.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import { markLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
@@ -149,6 +149,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const gone = members === message.members ? [] : goneDatacenters(message.members)
   const lost = members.filter(member => member.state === 'removed').length
   const barred = barredOf(message.members, epoch)
+  const healedOut = highestN(state.table, cluster.replicas) > 2 ? healedOutOf(members) : []
   const boundEpoch = boundEpochOf(change, members)
   state.owned = owned
   const view = {
@@ -182,6 +183,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone }),
+    ...(healedOut.length === 0 ? {} : { healedOut }),
     ...(barred.length === 0 ? {} : { barred }),
     ...(lost === 0 ? {} : { lost })
   }
@@ -246,6 +248,15 @@ function datacenterViewOf(state: KeeperState, dc: string, members: readonly Seen
   return { dc, epoch, hosts: views, owners, isMoving }
 }
 
+/** See `RingView.healedOut`. A host that has returned counts until it has joined. */
+function healedOutOf(members: readonly SeenMember[]): string[] {
+  if (ringMembers(members).length !== 2) return []
+  const owners = members.filter(({ standing }) => standing !== 'joining')
+  const isLatest = (row: SeenMember): boolean =>
+    !owners.some(other => other !== row && other.name === row.name && (!isGone(other.state) || other.isHealed !== true))
+  return [...new Set(owners.filter(row => isGone(row.state) && row.isHealed === true && isLatest(row)).map(({ name }) => name))]
+}
+
 /** Ascending by name; if two hosts have the same name, the later one comes first. */
 function byName(a: SeenMember, b: SeenMember): number {
   return a.name < b.name ? -1 : a.name > b.name ? 1 : b.incarnation - a.incarnation || b.uid - a.uid
@@ -261,7 +272,7 @@ function viewNameOf({ name, uid, isReplaced }: SeenMember): string {
 
 function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView {
   const { size, dataBytes = 0, hold } = member.healing?.disk ?? {}
-  const { uid, incarnation, standing, dc, zone, weight, threads, pid, http, nats, version } = member
+  const { uid, incarnation, standing, dc, zone, weight, threads, pid, http, nats, route, version } = member
   const { isBack, isDirect, isReplaced, isRemoving, seen, arrived } = member
   return {
     name: viewNameOf(member),
@@ -276,6 +287,7 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
     pid,
     http,
     nats,
+    route,
     version,
     isBack,
     isDirect,

@@ -30,6 +30,11 @@ export function participantsOf(view: Pick<RingView, 'hosts' | 'others'>): HostVi
   return hostsOfAll(view).filter(takesPart)
 }
 
+/** Names of the participants that are down. While there is one, no host erases expired values or purges tombstones. */
+export function downNamesOf(view: Pick<RingView, 'hosts' | 'others'>): string[] {
+  return participantsOf(view).flatMap(({ name, state }) => (state === 'down' ? name : []))
+}
+
 /** The participants that do not answer, or are joining or leaving. */
 export function awayOf(view: RingView): HostView[] {
   return participantsOf(view).filter(({ state }) => state !== 'up')

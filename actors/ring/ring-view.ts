@@ -21,6 +21,8 @@ export interface HostView {
   readonly pid: number
   readonly http: string
   readonly nats: string
+  /** The address at which a newcomer can join. Releases up to 0.8.0 leave it out. */
+  readonly route?: string
   readonly version: string
   /** Whether it was away until recently and may lack writes. Reads then include it, so that they repair it. */
   readonly isBack: boolean
@@ -99,6 +101,8 @@ export interface RingView {
   readonly gone?: readonly string[]
   /** How many members were ever removed or replaced without handing their data over; absent if none. */
   readonly lost?: number
+  /** Set while two owners are left for a higher n: the names of the former owners that healing took out, and that may return. */
+  readonly healedOut?: readonly string[]
   /** Names of the hosts that replicas ignore, see `barredOf`; absent if none. */
   readonly barred?: readonly string[]
   /** The hosts that ask to be let in, and are refused for their datacenter; absent if none. */

@@ -5,6 +5,7 @@ import { type DoctorFacts, findingsOf } from '../doctor/findings.ts'
 import { type ReportEntry, reportOf } from '../doctor/report.ts'
 import { addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type TextSink, type Terminal } from '../terminal.ts'
+import { wayLines } from '../text/way-text.ts'
 import { widthOf, wrapped } from '../text/wrapping.ts'
 
 interface Flags extends DoctorFlags {
@@ -38,8 +39,8 @@ whether one could. Hosts that are away count as one problem, with their effects 
   groups        a key has been failing for 2 minutes           a key fails; 5 minutes behind; starts over
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
-cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. Later releases
-may add codes; docs/findings.md lists those of this one.`
+cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. A remedy
+with several ways also has ways: [{text, commands}]. Later releases may add codes; docs/findings.md lists those of this one.`
 
 /** Changes nothing. Exits with status 1 if there are problems; warnings alone leave it at 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -71,10 +72,11 @@ function checkedText({ cluster, local }: DoctorFacts): string {
 
 const indent = ' '.repeat(9)
 
-function entryText(sink: TextSink, { severity, lines, effects }: ReportEntry): string {
+function entryText(sink: TextSink, { severity, lines, ways, effects }: ReportEntry): string {
   const width = widthOf(sink) - indent.length
   const rows = [
     ...lines.flatMap(line => wrapped(printable(line), width)),
+    ...wayLines(ways, width),
     ...(effects.length === 0 ? [] : ['as a result:']),
     ...effects.flatMap(effect => wrapped(printable(effect), width - 2).map((row, at) => `${at === 0 ? '-' : ' '} ${row}`))
   ]

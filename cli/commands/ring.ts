@@ -63,5 +63,5 @@ function shareTable({ output }: Terminal, { owners }: RingShown): Promise<string
       percentOf(first / owners.length),
       matesText(matesShown(mates.get(host)))
     ])
-  return tableOf(output, ['HOST', 'REPLICAS', 'SHARE', 'FIRST', 'SHARE', 'SHARES DATA WITH'], rows)
+  return tableOf(output, ['HOST', 'REPLICAS', 'SHARE', 'FIRST', 'FIRST %', 'SHARES DATA WITH'], rows)
 }

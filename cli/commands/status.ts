@@ -5,7 +5,7 @@ import { offsetText } from '../../model/membership/clock-offset.ts'
 import { excessOffsetMs } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { type ClusterHealth, movingReasons } from '../../ops/cluster/cluster-health.ts'
-import { stateWord } from '../../ops/cluster/host-states.ts'
+import { hostCounts, stateWord } from '../../ops/cluster/host-states.ts'
 import { type ClusterFacts, clusterFindings, clusterReasons } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { type HealthReason, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -19,7 +19,8 @@ import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { healingLines } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
-import { joined, labelled } from '../text/wrapping.ts'
+import { wayLines } from '../text/way-text.ts'
+import { joined, labelled, widthOf } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
@@ -115,7 +116,8 @@ export function define(command: Command, terminal: Terminal): void {
           ...findingLines(
             terminal,
             findings.filter(({ code }) => !said.includes(code))
-          )
+          ),
+          ...remedyLines(terminal, findings)
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about, statusColumns)}`)
       }
@@ -144,8 +146,7 @@ function headlines(
   findings: readonly Finding[]
 ): string[] {
   const assurance = servesAllKeys([...reasons, ...findings]) ? ', but every key can be read and written' : ''
-  const up = hosts.filter(host => host.state === 'up').length
-  const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
+  const { up, present, waiting } = hostCounts(hosts)
   const health =
     margin.belowQuorum > 0
       ? painted(
@@ -158,7 +159,7 @@ function headlines(
   const place = datacenters.length > 1 ? ` in ${datacenters.length} datacenters` : ''
   return [
     `${painted(output, 'bold', cluster)}: ${health}`,
-    `hosts       ${up} of ${present} up${place}`,
+    `hosts       ${up} of ${present} up${place}${waiting === 0 ? '' : `, ${waiting} waiting to join`}`,
     `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
   ]
 }
@@ -174,10 +175,21 @@ function findingLines({ output }: Terminal, findings: readonly Finding[]): strin
   ]
 }
 
+/** The ways out of the two states that get worse if nothing is done: an outage that fills a disk, and a healing to two. */
+function remedyLines({ output }: Terminal, findings: readonly Finding[]): string[] {
+  const withCode = (wanted: string): Finding[] => findings.filter(({ code, ways }) => code === wanted && ways !== undefined)
+  const isDiskAtStake = findings.some(({ code }) => code === 'disk_filling' || code === 'disk_high_water' || code === 'no_room')
+  const [finding, ...others] = [...(isDiskAtStake ? withCode('host_away') : []), ...withCode('healed_to_two')]
+  // The doctor combines the ways for several hosts.
+  if (finding === undefined || others.length > 0) return []
+  const lines = [...finding.hosts.map(name => `about ${printable(name)}:`), ...wayLines(finding.ways!, widthOf(output) - 12)]
+  return lines.map((line, at) => `${(at === 0 ? 'what to do' : '').padEnd(12)}${line}`)
+}
+
 function dataLines({ output }: Terminal, hosts: readonly HostShown[]): string[] {
   const sizes = hosts.flatMap(({ data_bytes: bytes }) => bytes ?? [])
   const bytes = sizes.reduce((sum, each) => sum + each, 0)
-  const text = `${bytesText(bytes)} on the disks of ${counted(sizes.length, 'host')}, all copies together`
+  const text = `${bytesText(bytes)} in the files of ${counted(sizes.length, 'host')}, with logs and reserves`
   return sizes.length === 0 ? [] : [labelled(output, 'data        ', text)]
 }
 

@@ -1,14 +1,16 @@
 import { listed } from '../../api/wording.ts'
+import { groupedBy } from '../../model/grouping.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { isAway } from '../../ops/cluster/host-states.ts'
-import { awayRemedy } from '../../ops/findings/reason-rows.ts'
-import { type Finding, findingLine, ranked } from '../../ops/findings/finding.ts'
+import { awayWays } from '../../ops/findings/host-ways.ts'
+import { type Finding, findingLine, ranked, type Way } from '../../ops/findings/finding.ts'
 
 /** One cause, as the doctor prints it. */
 export interface ReportEntry {
   readonly severity: Finding['severity']
-  /** What is wrong, and what to do. */
+  /** What is wrong. */
   readonly lines: readonly string[]
+  readonly ways: readonly Way[]
   readonly effects: readonly string[]
 }
 
@@ -22,29 +24,30 @@ export function reportOf(findings: readonly Finding[], about: ClusterShown | und
   const effects = findings.filter(finding => finding.caused_by !== undefined)
   const others = findings.filter(finding => finding.caused_by === undefined && !causes.includes(finding))
   const states = ranked(causes.map(cause => ({ ...cause, remedy: '' }))).map(findingLine)
-  return [
-    { severity: 'problem', lines: [...states, ...remedyLines(about)], effects: effectLines(effects) },
-    ...others.map(entryOf)
-  ]
+  return [{ severity: 'problem', lines: states, ways: waysOfAway(about), effects: effectLines(effects) }, ...others.map(entryOf)]
 }
 
 function entryOf(finding: Finding): ReportEntry {
-  return { severity: finding.severity, lines: [findingLine(finding), `→ ${finding.remedy}`], effects: [] }
+  return { severity: finding.severity, lines: [findingLine(finding)], ways: waysIn(finding.ways ?? finding.remedy), effects: [] }
 }
 
-/** Hosts that need the same steps share a line. */
-function remedyLines(about: ClusterShown): string[] {
+function waysIn(remedy: string | readonly Way[]): readonly Way[] {
+  return typeof remedy === 'string' ? [{ text: remedy, commands: [] }] : remedy
+}
+
+/** Hosts that need the same steps share them. */
+function waysOfAway(about: ClusterShown): Way[] {
   const away = about.hosts.filter(isAway)
   const isOneZone = new Set(away.map(({ zone }) => zone)).size === 1
-  const remedies = away.map(host => awayRemedy(about, host, { name: 'HOST', zone: isOneZone ? host.zone : 'ZONE' }))
-  return [...new Set(remedies)].map(remedy => {
-    const hosts = away.filter((_, at) => remedies[at] === remedy)
+  const general = away.map(host => awayWays(about, host, { name: 'HOST', zone: isOneZone ? host.zone : 'ZONE', newName: 'NEW' }))
+  return [...groupedBy([...away.keys()], at => JSON.stringify(general[at])).values()].flatMap(places => {
     const names = listed(
-      hosts.map(({ name }) => name),
-      hosts.length
+      places.map(at => away[at]!.name),
+      places.length
     )
-    if (hosts.length > 1) return `→ for each ${hosts.length === away.length ? 'host' : `of ${names}`}: ${remedy}`
-    return `→ ${away.length === 1 ? '' : `for ${names}: `}${awayRemedy(about, hosts[0]!)}`
+    const [first, ...others] = waysIn(places.length > 1 ? general[places[0]!]! : awayWays(about, away[places[0]!]!))
+    const whom = places.length === 1 ? names : `each ${places.length === away.length ? 'host' : `of ${names}`}`
+    return [away.length === 1 ? first! : { ...first!, text: `for ${whom}: ${first!.text}` }, ...others]
   })
 }
 

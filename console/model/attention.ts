@@ -1,8 +1,8 @@
-import { listed } from '../../api/wording.ts'
+import { durationText, listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
-import { awayNames, hasStopped } from '../../ops/cluster/host-states.ts'
-import type { Finding } from '../../ops/findings/finding.ts'
+import { absentNames, awayNames, hasStopped, hostCounts } from '../../ops/cluster/host-states.ts'
+import type { Finding, Way } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
 import { outlookFindings } from '../../ops/findings/outlook-findings.ts'
@@ -26,8 +26,12 @@ export interface Concern {
   readonly since: Since | undefined
   readonly cause: string
   readonly next: string
+  /** If set, these are shown in place of `next`, which says the same in one text. */
+  readonly ways?: readonly Way[]
   /** Whether it is only listed, and colours neither the tab nor the first sentence. Some warnings stay for good, such as that of a cluster with one host. */
   readonly isMinor?: boolean
+  /** Set for a disk that will be full within a day. */
+  readonly fullSeconds?: number
   /** Link to a page that helps: its URL hash and the link text. */
   readonly link?: readonly [hash: string, text: string]
   /** What follows from it, and ends with it. */
@@ -38,7 +42,7 @@ export interface Concern {
 
 export interface Health {
   readonly level: Level
-  /** One sentence, including the full stop. */
+  /** A sentence or two, including the full stop. */
   readonly sentence: string
   readonly concerns: readonly Concern[]
 }
@@ -99,7 +103,14 @@ export function healthOf(
   const concerns = worstFirst([...urgent, ...folded, ...formers, ...separate.filter(concern => !urgent.includes(concern))])
   const troubles = [...polled, ...others.flatMap(({ code }) => (code === undefined ? [] : { code }))]
   const level = worstFirst(concerns.filter(({ isMinor = false }) => !isMinor))[0]?.level ?? 'good'
-  return { level, sentence: sentenceOf(cluster, concerns.length, troubles), concerns }
+  return { level, sentence: sentenceOf(cluster, concerns.length, troubles) + forecastOf(cluster, others), concerns }
+}
+
+/** An outage that leaves every key available would otherwise seem harmless. @returns a sentence after a space, or '' */
+function forecastOf({ hosts, health }: ClusterShown, concerns: readonly Concern[]): string {
+  const times = concerns.flatMap(({ fullSeconds }) => fullSeconds ?? [])
+  if (times.length === 0 || absentNames(hosts).length === 0 || health.reasons.some(({ code }) => code === 'no_room')) return ''
+  return ` A disk will be full in ${durationText(Math.min(...times))}.`
 }
 
 /** The concerns that name a host, including those that the overview folds into another. */
@@ -166,14 +177,16 @@ export function findingConcern(finding: Finding): Concern {
 function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonly HostChange[]): Concern {
   const { code, host, detail } = reason
   const hosts = host === null ? [] : [host]
+  const { remedy, ways } = remedyOf(reason, cluster)
   return {
     level: levels[rowOf(reason).severity],
     code,
     hosts,
-    title: detail,
+    title: code === 'healed_to_two' ? sentenceCase(detail) : detail,
     since: host === null || code !== 'host_away' ? undefined : awaySince(changes, host),
     cause: sentence(rowOf(reason).knownCause?.(reason) ?? causeOf(reason)),
-    next: sentence(remedyOf(reason, cluster)),
+    next: sentence(remedy),
+    ...(ways && { ways: ways.map(way => ({ ...way, text: sentenceCase(way.text) })) }),
     ...(code === 'host_away' ? replacingLink(cluster, host) : linkOf(code, hosts)),
     ...(strainIn(reason) && { link: ['#/load', 'Show the load'] as const })
   }
@@ -309,10 +322,14 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   if (strained.length > 0 && strained.length === unready.length) return `${strainTitle(strained)}, so some requests may fail.`
   if (unready.length > 0)
     return `${listed(unready)} ${unready.length === 1 ? 'is up but does' : 'are up but do'} not answer requests properly.`
+  const healed = reasons.find(({ code }) => code === 'healed_to_two')
+  if (healed !== undefined) return sentence(healed.detail)
   const one = isEmbedded(cluster) ? 'The store is' : 'The only host is'
-  const all = present.length === 1 ? one : `All ${present.length} hosts are`
+  const { up, waiting } = hostCounts(cluster.hosts)
+  const some = `${up} of ${present.length} hosts ${up === 1 ? 'is' : 'are'} up, ${waiting} ${waiting === 1 ? 'is' : 'are'} waiting to join`
+  const all = waiting > 0 ? some : present.length === 1 ? `${one} up` : `All ${present.length} hosts are up`
   const more = concerns === 0 ? '' : ` ${concerns === 1 ? 'One thing needs' : `${concerns} things need`} attention.`
-  return `${all} up, ${servesAll ? 'and every key can be read and written' : 'but some requests may be refused'}.${more}`
+  return `${all}, ${servesAll ? 'and every key can be read and written' : 'but some requests may be refused'}.${more}`
 }
 
 function sentenceCase(text: string): string {

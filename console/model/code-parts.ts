@@ -1,7 +1,7 @@
 const name = String.raw`[\w-]+(?:[.:]+[\w-]+)*`
-const flag = `--(?:(?:bucket|datacenter|expires|host|level|name|newcomers|state) ${name}|prefix '[^' ]+'|[a-z][a-z-]*)`
+const flag = `--(?:(?:bucket|datacenter|dc|expires|host|level|name|newcomers|state|zone) ${name}|join ${name}(?:,${name})*|prefix '[^' ]+'|[a-z][a-z-]*)`
 /** A command's own words, with the host or bucket that it always takes. */
-const verb = `weight ${name} ${name}|(?:join|remove|replace|bucket set|groups skip|groups remove|user change) (?!--)${name}|(?:jobs|groups) (?:retry|cancel|repair|skip|remove)|config check|user list|[a-z]+`
+const verb = `weight ${name} ${name}|replace ${name} ${name}|(?:join|remove|postpone|bucket set|groups skip|groups remove|user change) (?!--)${name}|(?:jobs|groups) (?:retry|cancel|repair|skip|remove)|config check|user list|[a-z]+`
 const command = String.raw`\bcarillon (?:${verb})(?: (?:${flag}|[A-Z]{2,}\b|\w+=\w+))*`
 const beforeName = String.raw`(?:\d|^The) jobs? of |\d named |[Tt]he job (?=\S+ failed)|^The group (?:\S+ of )?`
 const code = new RegExp(String.raw`(${command}|(?<= )${flag}|(?<=${beforeName})[^\s,;]+(?<!\.))`)

@@ -25,29 +25,36 @@ export interface DiskUse {
   /** Size of the host's own files. This and the next two are undefined for hosts of earlier releases. */
   readonly own: number | undefined
   readonly observedSeconds: number | undefined
-  /** In bytes per second; undefined in the first ten minutes. */
+  /** In bytes per second; undefined until the host has observed enough. */
   readonly growth: { readonly own: number; readonly others: number } | undefined
-  /** Time until the disk is full; undefined if it is not filling up, or the host has less than ten minutes of data. */
+  /** Time until the disk is full; undefined if it is not filling up, or the host has not observed enough. */
   readonly fullSeconds: number | undefined
   /** What the doctor would say about it, the worst first. */
   readonly findings: readonly Finding[]
 }
 
-/** @returns undefined if the host reports no disk figures */
-export function diskOf(history: HostHistoryShown): DiskUse | undefined {
+/**
+ * @param absent the hosts that are down, for the words of the findings
+ * @returns undefined if the host reports no disk figures
+ */
+export function diskOf(history: HostHistoryShown, absent: readonly string[] = []): DiskUse | undefined {
   const [used, bytes] = [latest(history, 'disk_used_bytes'), latest(history, 'disk_bytes')]
   if (used === undefined || bytes === undefined || bytes <= 0) return undefined
   const { host, disk_full_seconds: fullSeconds, disk_refuses_writes: refusesWrites, disk_growth: growth } = history
   const { observed_seconds: observedSeconds, used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
   const ownBytes = latest(history, 'data_bytes')
-  const findings = diskFindings({
-    bytes,
-    used_bytes: used,
-    full_in_seconds: fullSeconds,
-    ...(ownBytes !== undefined && { data_bytes: ownBytes }),
-    ...(growth && { growth }),
-    ...(refusesWrites && { refuses_writes: true })
-  })
+  const findings = diskFindings(
+    {
+      bytes,
+      used_bytes: used,
+      full_in_seconds: fullSeconds,
+      ...(ownBytes !== undefined && { data_bytes: ownBytes }),
+      data_free_bytes: latest(history, 'data_free_bytes') ?? 0,
+      ...(growth && { growth }),
+      ...(refusesWrites && { refuses_writes: true })
+    },
+    absent
+  )
   return {
     host,
     used,
@@ -97,11 +104,14 @@ export function diskLevel({ findings: [worst] }: DiskUse): Level {
 }
 
 /** Disks that are nearly full, or will be soon. A forecast for the next days is only listed. */
-export function diskConcerns(histories: readonly HostHistoryShown[]): Concern[] {
-  return ranked(histories.flatMap(history => diskOf(history)?.findings ?? [])).map(finding => ({
-    ...findingConcern(finding),
-    isMinor: finding.code === 'disk_filling' && finding.severity === 'warning'
-  }))
+export function diskConcerns(histories: readonly HostHistoryShown[], absent: readonly string[] = []): Concern[] {
+  const disks = histories.flatMap(history => diskOf(history, absent) ?? [])
+  return ranked(disks.flatMap(({ findings }) => findings)).map(finding => {
+    const concern = findingConcern(finding)
+    if (finding.code !== 'disk_filling') return { ...concern, isMinor: false }
+    if (finding.severity === 'warning') return { ...concern, isMinor: true }
+    return { ...concern, isMinor: false, fullSeconds: disks.find(({ host }) => host === finding.hosts[0])!.fullSeconds! }
+  })
 }
 
 /** Hosts that refuse requests now, because a client or a bucket exceeds its limits. */

@@ -1,3 +1,4 @@
+import type { Way } from '../../ops/findings/finding.ts'
 import type { Concern } from '../model/attention.ts'
 import { counted, oneLine, visible } from '../model/text.ts'
 import { SinceText, WithCode } from './notes.tsx'
@@ -22,7 +23,8 @@ export function Concerns({ concerns }: { readonly concerns: readonly Concern[] }
   )
 }
 
-function ConcernItem({ concern: { level, title, since, cause, next, link, effects = [] } }: { readonly concern: Concern }) {
+function ConcernItem({ concern: { level, title, since, cause, next, ways, link, effects = [] } }: { readonly concern: Concern }) {
+  const anchor = link && <a href={link[0]}>{link[1]}</a>
   return (
     <li class={level}>
       <h2>
@@ -34,12 +36,39 @@ function ConcernItem({ concern: { level, title, since, cause, next, link, effect
           <WithCode text={visible(cause)} />
         </p>
       )}
-      <p>
-        <span class="muted">Next: </span>
-        <WithCode text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}
-      </p>
+      {ways === undefined ? (
+        <p>
+          <span class="muted">Next: </span>
+          <WithCode text={next} /> {anchor}
+        </p>
+      ) : (
+        <>
+          <Ways ways={ways} />
+          {anchor && <p>{anchor}</p>}
+        </>
+      )}
       {effects.length > 0 && <Effects effects={effects} />}
     </li>
+  )
+}
+
+function Ways({ ways }: { readonly ways: readonly Way[] }) {
+  return (
+    <>
+      {ways.map(({ text, commands }, at) => (
+        <div key={text}>
+          <p>
+            {at === 0 && <span class="muted">Next: </span>}
+            <WithCode text={`${text}${commands.length === 0 ? '.' : ':'}`} />
+          </p>
+          {commands.map(command => (
+            <pre key={command} class="command">
+              {visible(command)}
+            </pre>
+          ))}
+        </div>
+      ))}
+    </>
   )
 }
 

@@ -88,20 +88,21 @@ export class DiskWatch {
   }
 
   #take(sample: RoomSample): void {
-    const { clock, log, highWater } = this.#options
+    const { clock, log, metrics, highWater } = this.#options
     const before = this.#room
     this.#room = this.#gauge.measure(sample)
+    const kept = Math.ceil(keptFreeBytes(highWater, sample.bytes))
+    metrics
+      .gauge('disk_room_bytes', 'Bytes that clients may still write; negative above the high-water mark')
+      .set(sample.freeBytes - kept)
     if (this.isOver) this.#overMs = clock.now()
     if (allowsSame(before, this.#room)) return
-    const figures = { bytes: sample.bytes, free: sample.freeBytes, kept: Math.ceil(keptFreeBytes(highWater, sample.bytes)) }
+    const figures = { bytes: sample.bytes, free: sample.freeBytes, kept }
     if (!this.isOver) log.info(figures, 'the disk has room again, and clients may write')
     else if (before.fullShare === 0)
-      log.error(figures, 'the disk is above its high-water mark, so new values may be refused: free space or add hosts')
+      log.error(figures, 'the disk is above its high-water mark, so new values may be refused: run carillon doctor')
     if (this.blocksPuts && !before.blocksPuts)
-      log.error(
-        figures,
-        'this host’s data fills its disk, so all hosts refuse new values for its keys: delete keys or enlarge it'
-      )
+      log.error(figures, 'this host’s data fills its disk, so all hosts refuse new values for its keys: run carillon doctor')
     if (this.#room.declinesValues && !before.declinesValues)
       log.error(figures, 'the disk has room only for deletes, so this host falls behind the other owners: free space')
   }

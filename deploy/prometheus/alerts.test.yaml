@@ -49,6 +49,29 @@ tests:
         eval_time: 45m
         exp_samples: [{ labels: '{alertname="CarillonHealingBlocked"}', value: 1 }]
 
+  - name: a host that is down while disks fill, and a healing to two
+    interval: 1m
+    input_series:
+      - { series: 'carillon_host_down{job="carillon",instance="a",member="c"}', values: 1x19 0x20 }
+      - { series: 'carillon_host_down{job="carillon",instance="b",member="c"}', values: 1x19 0x20 }
+      - { series: 'carillon_host_down{job="carillon",instance="b",member="d"}', values: 0x40 }
+      - { series: 'carillon_disk_full_seconds{job="carillon",instance="a"}', values: 900000x9 90000x30 }
+      - { series: 'carillon_disk_full_seconds{job="carillon",instance="b"}', values: 900000x9 36000x30 }
+      - { series: 'carillon_healed_to_two{job="carillon",instance="a"}', values: 0x19 1x20 }
+    alert_rule_test:
+      - { alertname: CarillonOutageFillsDisks, eval_time: 8m }
+      - alertname: CarillonOutageFillsDisks
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: carillon, member: c }
+            exp_annotations:
+              summary: Nothing expired or deleted is erased while c is down, and a disk will be full in 10h 0m 0s
+              do: Start c again. If it will never return, `carillon doctor` prints the commands that replace or remove it.
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="CarillonHealedToTwo"}', value: 1 }]
+
   - name: a host that is gone, one that is not ready, and keys without a quorum
     interval: 1m
     input_series:
@@ -159,8 +182,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: carillon, instance: a }
             exp_annotations:
-              summary: The disk of a is full in 5h 0m 0s at the rate of the last hour
-              do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
+              summary: The disk of a is full in 5h 0m 0s at its recent pace
+              do: Run `carillon doctor` now, which says how to make room; carillon_bucket_requests_total shows the busiest buckets.
       - alertname: CarillonWritesRefused
         eval_time: 5m
       - alertname: CarillonWritesRefused
@@ -169,7 +192,7 @@ tests:
           - exp_labels: { severity: critical, job: carillon, instance: a }
             exp_annotations:
               summary: a takes no new values, since its disk is above the high-water mark
-              do: Free or add disk space, or add hosts. Reads, deletes and repair go on.
+              do: Run `carillon doctor`, which says how to make room. Reads, deletes and repair go on.
       - alertname: CarillonDiskSlow
         eval_time: 5m
       - alertname: CarillonDiskSlow

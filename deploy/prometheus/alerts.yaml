@@ -50,6 +50,27 @@ groups:
           summary: A host is down, and the cluster cannot heal by itself
           do: See `carillon status` for the reason.
 
+      - alert: CarillonHealedToTwo
+        expr: max by (job) (carillon_healed_to_two) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has healed to two hosts. If one of them fails, no key can be read or written
+          do: Start the host that `carillon status` names, or a new one with the command that it prints.
+
+      # Three days are a weekend. The value is that of the disk that is full first.
+      - alert: CarillonOutageFillsDisks
+        expr: >-
+          (max by (job, member) (carillon_host_down) == 1)
+          * on (job) group_left min by (job) (carillon_disk_full_seconds < 3 * 86400)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            Nothing expired or deleted is erased while {{ $labels.member }} is down, and a disk will be full in
+            {{ $value | humanizeDuration }}
+          do: Start {{ $labels.member }} again. If it will never return, `carillon doctor` prints the commands that replace or remove it.
+
       - alert: CarillonOverloaded
         expr: sum by (instance) (rate(carillon_requests_refused_total{code="overloaded"}[5m])) > 1
         for: 10m
@@ -64,7 +85,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          do: Add hosts or disk space. Writes to a full disk are refused.
+          do: Run `carillon doctor`, which says how to make room. Writes to a full disk are refused.
 
       - alert: CarillonWritesRefused
         expr: carillon_disk_above_high_water == 1
@@ -72,15 +93,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} takes no new values, since its disk is above the high-water mark"
-          do: Free or add disk space, or add hosts. Reads, deletes and repair go on.
+          do: Run `carillon doctor`, which says how to make room. Reads, deletes and repair go on.
 
       - alert: CarillonDiskFullSoon
         expr: carillon_disk_full_seconds < 8 * 3600
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full in {{ $value | humanizeDuration }} at the rate of the last hour"
-          do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
+          summary: "The disk of {{ $labels.instance }} is full in {{ $value | humanizeDuration }} at its recent pace"
+          do: Run `carillon doctor` now, which says how to make room; carillon_bucket_requests_total shows the busiest buckets.
 
       - alert: CarillonHostDegraded
         expr: max by (job, member) (max_over_time(carillon_host_degraded{cause=~"disk_slow|disk_hangs"}[1m])) == 1

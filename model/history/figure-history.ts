@@ -2,13 +2,20 @@ import { type Background, type HistoryFigure, historyFigures, type IntervalFigur
 
 /** Minimum length of the history. In a shorter one, a file that is written once would look like steady growth. */
 const secondsMin = 600
+/**
+ * A disk may fill within that time while a host is down. So `secondsMin` of an outage are enough for a forecast that reaches at most
+ * `reachMax` times as far as the outage has lasted.
+ */
+const early = Object.freeze({ secondsMin: 20, reachMax: 20 })
+/** A shorter outage, such as a restart, hardly changes the growth of an hour. */
+const outageSecondsMin = 120
 
 /**
  * Estimates by linear regression how much the values grow in a second. NaN if the history is too short.
  * @param times in seconds, ascending
  */
-function growthOf(times: readonly number[], values: readonly number[]): number {
-  if (spanOf(times) < secondsMin) return Number.NaN
+function growthOf(times: readonly number[], values: readonly number[], spanMin: number): number {
+  if (spanOf(times) < spanMin) return Number.NaN
   const meanOf = (all: readonly number[]): number => all.reduce((sum, value) => sum + value, 0) / all.length
   const [meanTime, meanValue] = [meanOf(times), meanOf(values)]
   let covariance = 0
@@ -28,12 +35,12 @@ function spanOf(times: readonly number[]): number {
  * How long the disk will take to fill up. Infinity if usage is not growing.
  * @param used bytes in use at these times
  */
-export function secondsUntilFull(times: readonly number[], used: readonly number[], bytes: number): number {
-  const bytesPerSecond = growthOf(times, used)
+export function secondsUntilFull(times: readonly number[], used: readonly number[], bytes: number, spanMin = secondsMin): number {
+  const bytesPerSecond = growthOf(times, used, spanMin)
   return bytesPerSecond > 0 ? Math.max(0, bytes - used.at(-1)!) / bytesPerSecond : Number.POSITIVE_INFINITY
 }
 
-/** What the forecast for a disk rests on. The rates are null in the first ten minutes. */
+/** What the forecast for a disk rests on. The rates are null until enough has been observed, usually for ten minutes. */
 export interface DiskGrowth {
   readonly observed_seconds: number
   /** Growth of all files on the disk, and of the host's own. */
@@ -49,7 +56,7 @@ export interface HistoryShown {
   /** Length of each interval. An interval is longer if the host was frozen during it. */
   readonly seconds: readonly number[]
   readonly figures: Readonly<Record<HistoryFigure, readonly (number | null)[]>>
-  /** Time until the disk is full at the rate of the last hour; null if it is not filling up. */
+  /** See `FigureHistory.forecast`; null if the disk is not filling up. */
   readonly disk_full_seconds: number | null
   /** Earlier releases leave it out. */
   readonly disk_growth?: DiskGrowth
@@ -58,6 +65,8 @@ export interface HistoryShown {
   /** Only for the latest seconds: see `backgroundBetween`. Earlier releases leave it out. */
   readonly background?: Background
 }
+
+type Forecast = Required<Pick<HistoryShown, 'disk_full_seconds' | 'disk_growth'>>
 
 /** Keeps a fixed number of intervals; a new one replaces the oldest. Its memory is allocated once. */
 export class FigureHistory {
@@ -99,34 +108,56 @@ export class FigureHistory {
     }
   }
 
-  get forecast(): Required<Pick<HistoryShown, 'disk_full_seconds' | 'disk_growth'>> {
-    const fullSeconds = this.diskFullSeconds
-    const used = this.#measured('disk_used_bytes')
+  /**
+   * When the disk reaches its high-water mark, at the rate of the last hour. Nothing is erased while a host is down, so the rate is
+   * measured anew when an outage begins or ends.
+   */
+  get forecast(): Forecast {
+    const [times, down] = [this.#times(), this.#all('hosts_down').map(count => count > 0)]
+    const last = down.lastIndexOf(true)
+    if (last < 0) return this.#forecastFrom(0)
+    const first = down.lastIndexOf(false, last) + 1
+    const outageSeconds = times[last]! - times[first]!
+    if (last < down.length - 1) return this.#forecastFrom(outageSeconds < outageSecondsMin ? 0 : last + 1)
+    const ofOutage = this.#forecastFrom(first, early.secondsMin)
+    const isSoon = (ofOutage.disk_full_seconds ?? Number.POSITIVE_INFINITY) <= early.reachMax * outageSeconds
+    return isSoon || outageSeconds >= secondsMin ? ofOutage : this.#forecastFrom(0)
+  }
+
+  /** Infinity if the disk is not filling up, or the rate is not yet known. */
+  get diskFullSeconds(): number {
+    return this.forecast.disk_full_seconds ?? Number.POSITIVE_INFINITY
+  }
+
+  /** @param first index of the oldest interval that counts */
+  #forecastFrom(first: number, spanMin = secondsMin): Forecast {
+    const times = this.#times()
+    const measured = (values: readonly number[]): [times: number[], values: number[]] => {
+      const counts = (_: unknown, at: number): boolean => at >= first && !Number.isNaN(values[at])
+      return [times.filter(counts), values.filter(counts)]
+    }
+    const [sizes, used, room] = [this.#all('disk_bytes'), this.#all('disk_used_bytes'), this.#all('disk_room_bytes')]
+    // Unlike the room, what is taken keeps its trend when the disk is enlarged.
+    const taken = measured(room.every(Number.isNaN) ? used : sizes.map((bytes, at) => bytes - room[at]!))
+    const fullSeconds = secondsUntilFull(...taken, measured(sizes)[1].at(-1) ?? 0, spanMin)
     return {
       disk_full_seconds: Number.isFinite(fullSeconds) ? Math.round(fullSeconds) : null,
       disk_growth: {
-        observed_seconds: Math.floor(spanOf(used[0])),
-        used_bytes_per_second: rounded(growthOf(...used)),
-        data_bytes_per_second: rounded(growthOf(...this.#measured('data_bytes')))
+        observed_seconds: Math.floor(spanOf(taken[0])),
+        used_bytes_per_second: rounded(growthOf(...measured(used), spanMin)),
+        data_bytes_per_second: rounded(growthOf(...measured(this.#all('data_bytes')), spanMin))
       }
     }
   }
 
-  /** Time until the disk is full at the rate of the last hour. Infinity if it is not filling up, or the rate is not yet known. */
-  get diskFullSeconds(): number {
-    const [, sizes] = this.#measured('disk_bytes')
-    return secondsUntilFull(...this.#measured('disk_used_bytes'), sizes.at(-1) ?? 0)
+  /** The end of each interval in seconds. These are sums of their lengths, because the wall clock may jump. */
+  #times(): number[] {
+    let elapsedMs = 0
+    return this.#latest(this.#lengthMs, Math.min(this.#added, this.#endMs.length)).map(ms => (elapsedMs += ms) / 1_000)
   }
 
-  /** All values that a figure has, and their times in seconds. */
-  #measured(name: HistoryFigure): [times: number[], values: number[]] {
-    const count = Math.min(this.#added, this.#endMs.length)
-    const values = this.#latest(this.#figures.get(name)!, count)
-    const wasMeasured = (_: unknown, at: number): boolean => !Number.isNaN(values[at])
-    // Times are sums of interval lengths, because the wall clock may jump.
-    let elapsedMs = 0
-    const times = this.#latest(this.#lengthMs, count).map(ms => (elapsedMs += ms) / 1_000)
-    return [times.filter(wasMeasured), values.filter(wasMeasured)]
+  #all(name: HistoryFigure): number[] {
+    return this.#latest(this.#figures.get(name)!, Math.min(this.#added, this.#endMs.length))
   }
 
   #latest(values: Float64Array, count: number): number[] {

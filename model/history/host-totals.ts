@@ -23,6 +23,12 @@ export interface HostTotals {
   readonly diskBytes: number
   /** Size of the host's own files. */
   readonly dataBytes: number
+  /** The part of them that is free for new records. */
+  readonly dataFreeBytes: number
+  /** What clients may still write; negative above the high-water mark, and NaN until it is measured. */
+  readonly diskRoomBytes: number
+  /** Hosts of all datacenters that are down, without spares. */
+  readonly hostsDown: number
   readonly hintsPending: number
   /** In seconds. */
   readonly background: Background
@@ -69,7 +75,10 @@ export const historyFigures = Object.freeze([
   'hints_pending',
   'actor_restarts',
   'data_bytes',
-  'entered_per_second'
+  'entered_per_second',
+  'data_free_bytes',
+  'disk_room_bytes',
+  'hosts_down'
 ] as const)
 
 export type HistoryFigure = (typeof historyFigures)[number]
@@ -80,7 +89,8 @@ export type IntervalFigures = Readonly<Record<HistoryFigure, number>>
 export function noTotals(atMs: number): HostTotals {
   const none: Buckets = { bounds: [], counts: [] }
   const counters = { deletes: 0, directReads: 0, entered: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
-  const gauges = { inFlight: 0, memoryBytes: 0, diskUsedBytes: 0, diskBytes: 0, dataBytes: 0, hintsPending: 0 }
+  const disk = { diskUsedBytes: 0, diskBytes: 0, diskRoomBytes: Number.NaN, dataBytes: 0, dataFreeBytes: 0 }
+  const gauges = { inFlight: 0, memoryBytes: 0, hintsPending: 0, hostsDown: 0, ...disk }
   return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
 }
 
@@ -113,7 +123,10 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     hints_pending: after.hintsPending,
     actor_restarts: Math.max(0, after.crashes - before.crashes),
     data_bytes: after.dataBytes > 0 ? after.dataBytes : Number.NaN,
-    entered_per_second: rate(after.entered - before.entered)
+    entered_per_second: rate(after.entered - before.entered),
+    data_free_bytes: after.dataBytes > 0 ? after.dataFreeBytes : Number.NaN,
+    disk_room_bytes: after.diskBytes > 0 ? after.diskRoomBytes : Number.NaN,
+    hosts_down: after.hostsDown
   }
 }
 

@@ -41,6 +41,8 @@ export interface HealthReports {
   readonly full?: readonly string[]
   /** Those of them that block the puts of all their keys: see `HostRoom`. */
   readonly blocking?: readonly string[]
+  /** Those of them that are below their mark, and write into the free space inside their files. */
+  readonly roomyInside?: readonly string[]
   /** How other datacenters see their own rings. Only they know who gains partitions there. */
   readonly viewsAbroad?: readonly RingView[]
 }
@@ -53,10 +55,11 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
   const founding = foundingOf(view)
   const reasons = [
     ...rings.flatMap(ring => quorumReasons(ring, rings.length > 1)),
-    ...rings.flatMap(ring => ringRoomReasons(ring, full, blocking)),
+    ...rings.flatMap(ring => ringRoomReasons(ring, full, blocking, reports.roomyInside ?? [])),
     ...(founding === undefined ? [] : [reasonOf('founding', null, founding)]),
     ...removalReasons(table, view),
     ...hosts.flatMap(awayReasons),
+    ...(view.healedOut === undefined ? [] : [reasonOf('healed_to_two', null, { without: view.healedOut })]),
     ...hosts.flatMap(degradedReasons),
     ...hosts.flatMap(host => unreadyReasons(host, unready?.get(host.name))),
     ...hosts.flatMap(({ name }) =>
@@ -101,7 +104,8 @@ function quorumReasons(ring: Ring, hasOthers: boolean): HealthReason[] {
 function ringRoomReasons(
   { hosts, owners, future = [] }: Ring,
   full: readonly string[],
-  blocking: readonly string[]
+  blocking: readonly string[],
+  roomyInside: readonly string[]
 ): HealthReason[] {
   const own = hosts.filter(host => full.includes(host.name) && isReachable(host) && takesPart(host)).map(({ name }) => name)
   if (own.length === 0) return []
@@ -111,27 +115,31 @@ function ringRoomReasons(
     own,
     named(owners),
     named(future),
-    own.filter(name => blocking.includes(name))
+    own.filter(name => blocking.includes(name)),
+    roomyInside
   )
 }
 
 /**
  * One full host is a reason, even if the others make a quorum: a bucket may have a lower n or a higher w.
  * @param future the owners after the change of the ring, if there is one
+ * @param roomyInside see `HealthReports`
  */
 export function roomReasons(
   full: readonly string[],
   owners: readonly (readonly string[])[],
   future: readonly (readonly string[])[] = [],
-  blocking: readonly string[] = []
+  blocking: readonly string[] = [],
+  roomyInside: readonly string[] = []
 ): HealthReason[] {
   if (full.length === 0) return []
   const refuses = (names: readonly string[] = []): boolean =>
-    names.length > 0 && names.filter(name => !full.includes(name)).length < quorumOf(names.length)
+    names.length > 0 && names.filter(name => !full.includes(name) || roomyInside.includes(name)).length < quorumOf(names.length)
   const partitions = owners.filter(
     (names, partition) => names.some(name => blocking.includes(name)) || refuses(names) || refuses(future[partition])
   ).length
-  return [reasonOf('no_room', null, { full, partitions, of: owners.length, ...(blocking.length > 0 && { blocking }) })]
+  const more = blocking.length > 0 ? { blocking } : full.every(name => roomyInside.includes(name)) && { inside: true as const }
+  return [reasonOf('no_room', null, { full, partitions, of: owners.length, ...more })]
 }
 
 export function awayReasons(host: Pick<HostView, 'name' | 'isStopping'> & { readonly state: string }): HealthReason[] {

@@ -131,6 +131,7 @@ export const clusterOperations = {
         detail: text(),
         headline: text('Only if `detail` goes on with an explanation: its beginning'),
         remedy: text(),
+        ways: objects({ text: text(), commands: texts() }),
         workaround: text('The part of `remedy` that helps while hosts stay away, if there is one'),
         caused_by: texts('Only for an effect of hosts being away: their names')
       })

@@ -6,7 +6,7 @@ import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
-import { levelOf } from '../../model/load/high-water.ts'
+import { levelOf, writableBytesOf } from '../../model/load/high-water.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import { answered, askHost } from '../host-questions.ts'
@@ -30,6 +30,8 @@ export interface HostShown extends ClockShown {
   readonly pid: number
   readonly http: string
   readonly nats: string
+  /** The address that a newcomer gives in `join`. Hosts of 0.8.0 and earlier leave it out. */
+  readonly route?: string
   /** Number of partition replicas that the host owns. */
   readonly partitions: number
   /** Set for the former identity of a host that lost its disk or was put back: the name of the host that takes its place. */
@@ -122,33 +124,38 @@ export async function clusterShown(
   // A host's own report is more recent than its row.
   const isFull = ({ name, disk }: HostView): boolean =>
     readiness.get(name)?.lacksRoom ?? (disk !== undefined && levelOf(disk) !== 'roomy')
+  const isRoomyInside = ({ name, disk }: HostView): boolean =>
+    disk !== undefined && Math.min(writableBytesOf(disk), readiness.get(name)?.shown?.data_free_bytes ?? 0) > 2 * disk.keptBytes
   return {
     cluster: view.cluster,
     cluster_id: cluster.id,
     epoch: view.epoch,
     datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
     wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
-    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version, successor, isWaiting }) => ({
-      name,
-      uid,
-      incarnation,
-      state,
-      dc,
-      zone,
-      weight,
-      pid,
-      http,
-      nats,
-      partitions: owned.get(uid) ?? 0,
-      ...(successor !== undefined && { successor: hosts.find(host => host.uid === successor)!.name }),
-      ...(isWaiting === true && { waiting: true }),
-      ...(expectedZones.has(name) && { zones_expected: expectedZones.get(name)! }),
-      version: releaseOf(version),
-      wire: wireRangeOf(version),
-      ready: state === 'joining' ? null : (readiness.get(name)?.ready ?? null),
-      ...readiness.get(name)?.shown,
-      ...(clocks.get(uid) ?? unknownClock)
-    })),
+    hosts: hosts.map(
+      ({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, route, version, successor, isWaiting }) => ({
+        name,
+        uid,
+        incarnation,
+        state,
+        dc,
+        zone,
+        weight,
+        pid,
+        http,
+        nats,
+        ...(route !== undefined && { route }),
+        partitions: owned.get(uid) ?? 0,
+        ...(successor !== undefined && { successor: hosts.find(host => host.uid === successor)!.name }),
+        ...(isWaiting === true && { waiting: true }),
+        ...(expectedZones.has(name) && { zones_expected: expectedZones.get(name)! }),
+        version: releaseOf(version),
+        wire: wireRangeOf(version),
+        ready: state === 'joining' ? null : (readiness.get(name)?.ready ?? null),
+        ...readiness.get(name)?.shown,
+        ...(clocks.get(uid) ?? unknownClock)
+      })
+    ),
     hosts_needed: highestN(table, view.replicas),
     ...outlook,
     health: clusterHealthOf(view, {
@@ -159,6 +166,7 @@ export async function clusterShown(
       lags,
       viewsAbroad,
       full: hosts.filter(isFull).map(({ name }) => name),
+      roomyInside: hosts.filter(isRoomyInside).map(({ name }) => name),
       blocking: hosts.flatMap(({ name }) => (readiness.get(name)?.blocksPuts === true ? name : []))
     })
   }

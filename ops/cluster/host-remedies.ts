@@ -9,6 +9,8 @@ export interface HostOutline {
   readonly zone: string
   readonly partitions: number
   readonly successor?: string
+  readonly waiting?: true
+  readonly route?: string
 }
 
 /** The members of `ClusterShown` that remedies depend on. */

@@ -9,6 +9,20 @@ export function awayNames(hosts: readonly HostOutline[]): string[] {
   return hosts.filter(isAway).map(({ name }) => name)
 }
 
+/** The hosts that keep all others from erasing, until they return or an operator acts. */
+export function absentNames(hosts: readonly HostOutline[]): string[] {
+  return hosts.flatMap(({ name, state, waiting, successor }) => (state === 'down' && !waiting && !successor ? name : []))
+}
+
+/** How many hosts are up, of those that belong to the cluster, and how many of the others wait for a plan. */
+export function hostCounts(hosts: readonly HostOutline[]): Readonly<Record<'up' | 'present' | 'waiting', number>> {
+  return {
+    up: hosts.filter(({ state }) => state === 'up').length,
+    present: hosts.filter(({ state }) => state !== 'removed' && state !== 'left').length,
+    waiting: hosts.filter(({ state, waiting }) => state === 'joining' && waiting === true).length
+  }
+}
+
 type Reasoned = Pick<ClusterOutline, 'health'>
 
 /** Whether a host is away after it has announced a stop. */

@@ -3,7 +3,8 @@ import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRow } from './health-row.ts'
-import { crashRemedy, planCaveat } from './reason-rows.ts'
+import { planCaveat } from './host-ways.ts'
+import { crashRemedy } from './reason-rows.ts'
 
 /** The thresholds of the alerts for jobs and groups. */
 const failingMsMax = 2 * 60_000

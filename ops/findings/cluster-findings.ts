@@ -5,7 +5,7 @@ import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayReasons, clockReasons, roomReasons } from '../cluster/cluster-health.ts'
 import { holdRemedy, holdText } from '../cluster/deletion-holds.ts'
-import { awayNames, hasStopped, isAway, isUp } from '../cluster/host-states.ts'
+import { absentNames, awayNames, hasStopped, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
 import { entryFindings } from './entry-findings.ts'
@@ -30,7 +30,7 @@ const restartsMin = 3
 const restartRecentMs = 3_600_000
 const errorCharactersMax = 120
 
-/** Findings that every embedded store would get, since it is a single host. */
+/** Findings that every embedded store would get, since it is a single host. The reason `healed_to_two` says the same. */
 const askForHosts: readonly Finding['code'][] = ['quorum_at_risk', 'bucket_replicas']
 
 /** An address that did not answer the caller, and why. */
@@ -96,11 +96,14 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     // Without a quorum, neither jobs nor groups can be read.
     ...(lostReasons(ring, about.hosts).length > 0 ? [] : programFindings(programs, about.wire ?? 0)),
     ...(checkup?.hosts ?? []).flatMap(({ host, machine }) =>
-      machine === null ? [] : machineFindings(machine, nowMs, host).map(finding => ({ ...finding, hosts: [host] }))
+      machine === null
+        ? []
+        : machineFindings(machine, nowMs, host, absentNames(about.hosts)).map(finding => ({ ...finding, hosts: [host] }))
     )
   ]
   const isEmbedded = about.hosts.filter(isUp).every(({ http, nats }) => http === '' && nats === '')
-  return ranked(findings.filter(({ code }) => !isEmbedded || !askForHosts.includes(code)))
+  const hasHealedToTwo = findings.some(({ code }) => code === 'healed_to_two')
+  return ranked(findings.filter(({ code }) => !(isEmbedded || hasHealedToTwo) || !askForHosts.includes(code)))
 }
 
 const uncheckedText = 'this release of the hosts reports neither disks, memory, limits nor crashes, so they were not checked'
@@ -121,12 +124,12 @@ function dividingFindings({ name, state, waiting, dividing_share: share }: HostS
   return found('join_awaits_division', { what, hosts: [name] })
 }
 
-/** A silent host that the cluster considers down is reported once, with the more precise reason. */
+/** A silent host that the cluster considers down is reported once, with what the caller has seen. */
 function withSilence(finding: Finding, about: ClusterShown, silent: readonly SilentHost[]): Finding {
   const host = finding.code === 'host_away' ? about.hosts.find(({ name }) => name === finding.hosts[0]) : undefined
   if (host === undefined || hasStopped(host.name, about)) return finding
   const why = silent.find(({ server }) => addressIn(server) === addressIn(host.nats))?.why
-  return why === undefined ? finding : { ...finding, detail: why }
+  return why === undefined ? finding : { ...finding, headline: finding.detail, detail: `${finding.detail}: ${why}` }
 }
 
 /** The addresses that did not answer the caller, although the cluster does not miss their hosts. */

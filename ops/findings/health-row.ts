@@ -1,5 +1,5 @@
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
-import type { Finding } from './finding.ts'
+import type { Finding, Way } from './finding.ts'
 
 /** A `note` is about something that goes on as intended. It needs no action, so it is no finding. */
 export type Severity = Finding['severity'] | 'note'
@@ -34,7 +34,9 @@ export interface ReasonRow<Members> extends Row {
   /** Replaces `cause` if the members tell more. */
   readonly knownCause?: (members: Partial<Members>) => string | undefined
   /** As in `CheckRow`. Hosts of 0.6.0 and earlier send no members. */
-  readonly remedy: string | ((reason: Partial<Members> & { readonly host: string | null }, cluster: ClusterOutline) => string)
+  readonly remedy:
+    | string
+    | ((reason: Partial<Members> & { readonly host: string | null }, cluster: ClusterOutline) => string | readonly Way[])
   /** The hosts whose absence explains it, if that can be its cause. */
   readonly causedBy?: (members: Partial<Members>, cluster: ClusterOutline) => readonly string[]
 }

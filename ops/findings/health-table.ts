@@ -5,7 +5,7 @@
 // ops/findings-document.ts. After any change of a row, build, and run node build/ops/findings-document.js.
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRows } from './check-rows.ts'
-import type { Finding } from './finding.ts'
+import { type Finding, waysText } from './finding.ts'
 import type { CheckRow, ReasonRow, Severity } from './health-row.ts'
 import { machineRows } from './machine-rows.ts'
 import { reasonRows } from './reason-rows.ts'
@@ -53,9 +53,10 @@ export function rowOf({ code, detail, severity = 'warning' }: HealthReason): Rea
   return { severity, mayRefuse: severity === 'problem', holdsStop: true, detail: () => detail, cause: '', remedy }
 }
 
-export function remedyOf(reason: HealthReason, cluster: ClusterOutline): string {
+export function remedyOf(reason: HealthReason, cluster: ClusterOutline): Pick<Finding, 'remedy' | 'ways'> {
   const { remedy } = rowOf(reason)
-  return typeof remedy === 'string' ? remedy : remedy(reason, cluster)
+  const advice = typeof remedy === 'string' ? remedy : remedy(reason, cluster)
+  return typeof advice === 'string' ? { remedy: advice } : { remedy: waysText(advice), ways: advice }
 }
 
 /** The hosts whose absence explains a reason; none if it has a cause of its own. */
@@ -74,7 +75,7 @@ export function reasonFindings(reason: HealthReason, cluster: ClusterOutline): F
       code,
       hosts: host === null ? [] : [host],
       detail: reason.severity === undefined ? reason.detail : detail(reason),
-      remedy: remedyOf(reason, cluster),
+      ...remedyOf(reason, cluster),
       ...causedBy(causesOf(reason, cluster))
     }
   ]

@@ -17,11 +17,16 @@ const threadBytes = 2 ** 30
 /** The oldest line of Node that still gets security fixes. */
 const nodeMajorMin = 22
 
-/** What is wrong with one machine. The findings name no hosts. */
-export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NAME'): readonly Finding[] {
+/** What is wrong with one machine. The findings name no hosts. @param absent see `absentNames` */
+export function machineFindings(
+  machine: MachineFacts,
+  nowMs: number,
+  host = 'NAME',
+  absent: readonly string[] = []
+): readonly Finding[] {
   return [
     ...logFindings(machine.log_damage),
-    ...diskFindings(machine.disk),
+    ...diskFindings(machine.disk, absent),
     ...stallFindings(machine.table_stall),
     ...lossFindings(machine.has_lost_records),
     ...partFindings(machine.damaged_parts),

@@ -1,3 +1,4 @@
+import { listed } from '../../api/wording.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
 import { below, checkRow, from } from './health-row.ts'
 
@@ -6,36 +7,64 @@ const openFilesMin = 4_096
 const day = 86_400
 export const fullDiskPage = 'docs/troubleshooting.md#free-a-full-disk'
 
+/** A disk, and the hosts that are down: see `absentNames`. */
+export type DiskSituation = DiskFacts & { readonly absent: readonly string[] }
+
+/** While a host is down, no host can join, and deletes leave their tombstones. @returns undefined if none is down */
+export function outageRemedy(absent: readonly string[]): string | undefined {
+  if (absent.length === 0) return undefined
+  const it = absent.length === 1 ? 'it' : 'them'
+  return `start ${listed(absent)} again, or replace or remove ${it}, so that hosts erase again. Until then, only more disk space helps; see ${fullDiskPage}`
+}
+
 /** More hosts help only if the host's own files take most of the disk. */
-function roomRemedy({ used_bytes: used, data_bytes: own = used }: DiskFacts): string {
-  return 2 * own > used ? 'free space, enlarge the disk, or add hosts' : 'delete other files on that disk, or enlarge it'
+function roomRemedy({ used_bytes: used, data_bytes: own = used, absent }: DiskSituation, effect: string): string {
+  if (2 * own <= used) return `delete other files on that disk, or enlarge it: ${effect}; see ${fullDiskPage}`
+  return outageRemedy(absent) ?? `free space, enlarge the disk, or add hosts: ${effect}; see ${fullDiskPage}`
+}
+
+const fullShares = Object.freeze({ warning: 0.85, problem: 0.95 })
+
+/** Whether the disk would not count as nearly full without the free space inside the host's files, which new values reuse. */
+export function hasRoomInside({ bytes, used_bytes: used, data_free_bytes: inside = 0 }: DiskFacts): boolean {
+  return (used - inside) / bytes < fullShares.warning
+}
+
+export function growsByOthers({ growth }: DiskFacts): boolean {
+  const { used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
+  return typeof all === 'number' && typeof own === 'number' && all > Math.max(0, 2 * own)
 }
 
 /** The rows of the table of health for what the checks find on one machine. */
 export const machineRows = {
-  disk_high_water: checkRow<DiskFacts>({
+  disk_high_water: checkRow<DiskSituation>({
     severity: ({ refuses_writes: refusesWrites }) => refusesWrites && 'problem',
     mayRefuse: true,
     cause: 'the rest of the disk is kept for deletes and repair',
-    remedy: disk => `${roomRemedy(disk)}: writes resume once there is room; see ${fullDiskPage}`
+    remedy: disk => roomRemedy(disk, 'writes resume once there is room')
   }),
   /** Once it has no room at all, there is also the reason `no_room`. The alert `CarillonDiskFills` has the lower share. */
-  disk_full: checkRow<DiskFacts>({
-    severity: ({ bytes, used_bytes: used }) => from({ warning: 0.85, problem: 0.95 }, used / bytes),
+  disk_full: checkRow<DiskSituation>({
+    severity(disk) {
+      const severity = from(fullShares, disk.used_bytes / disk.bytes)
+      return severity && hasRoomInside(disk) ? 'warning' : severity
+    },
     mayRefuse: false,
     cause: 'a full disk refuses writes',
-    remedy: disk => `${roomRemedy(disk)}: writes are refused once it is full; see ${fullDiskPage}`
+    remedy: disk =>
+      hasRoomInside(disk)
+        ? `keep other files off that disk. To shrink the host’s files, see ${fullDiskPage}`
+        : roomRemedy(disk, 'writes are refused once it is full')
   }),
-  disk_filling: checkRow<DiskFacts>({
+  disk_filling: checkRow<DiskSituation>({
     severity: ({ full_in_seconds: seconds }) => below({ warning: 7 * day, problem: day }, seconds ?? Infinity),
     mayRefuse: false,
     cause: 'a full disk refuses writes',
-    remedy({ growth }) {
-      const { used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
-      return typeof all === 'number' && typeof own === 'number' && all > 2 * own
+    remedy: disk =>
+      growsByOthers(disk)
         ? `other files grow faster than the host’s own: find what else writes to that disk, and stop it; see ${fullDiskPage}`
-        : `free space, enlarge the disk, or add hosts: writes are refused once it is full; see ${fullDiskPage}`
-    }
+        : (outageRemedy(disk.absent) ??
+          `free space, enlarge the disk, or add hosts: writes are refused once it is full; see ${fullDiskPage}`)
   }),
   free_in_files: checkRow<{ host: string }>({
     severity: 'warning',

@@ -3,12 +3,12 @@ import { offsetText } from '../../model/membership/clock-offset.ts'
 import { type DegradedMark, degradedText } from '../../model/membership/disk-health.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
-import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
-import { awayNames, hasStopped, isUp } from '../cluster/host-states.ts'
+import type { ClusterOutline, HostOutline } from '../cluster/host-remedies.ts'
+import { absentNames, awayNames, isUp } from '../cluster/host-states.ts'
 import type { Strain } from '../../actors/membership/host-protocol.ts'
-import { healingText } from '../plans/healing-text.ts'
 import { reasonRow } from './health-row.ts'
-import { fullDiskPage } from './machine-rows.ts'
+import { awayWays, thirdHostWays } from './host-ways.ts'
+import { fullDiskPage, outageRemedy } from './machine-rows.ts'
 
 const roomPage = 'docs/growing.md#room-on-the-disks'
 
@@ -43,20 +43,23 @@ export const reasonRows = {
     causedBy: ({ dc }, { hosts }) => awayNames(hosts.filter(host => dc === undefined || host.dc === dc))
   }),
   /** `full` names owners and future owners. `partitions` refuse writes at the default n and w; other buckets may need more. */
-  no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number; blocking?: readonly string[] }>({
+  no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number; blocking?: readonly string[]; inside?: true }>({
     severity: 'problem',
     mayRefuse: true,
     holdsStop: false,
-    detail: ({ full, partitions, of }) =>
-      `${listed(full)} ${full.length === 1 ? 'has' : 'have'} no room for new values, so ` +
+    detail: ({ full, partitions, of, inside }) =>
+      `${listed(full)} ${full.length === 1 ? 'has' : 'have'} ${inside ? 'room only inside the table' : 'no room for new values'}, so ` +
       (partitions === 0 ? 'some writes may be refused' : `${partitions} of ${counted(of, 'partition')} refuse writes`),
     cause: 'a write needs a quorum of owners below the high-water mark, and no owner whose own data has gone far beyond it',
-    remedy: ({ full, blocking }) =>
+    knownCause: ({ inside }) => inside && 'the table reuses its free space, but the commit log has little room beside it',
+    remedy: ({ full, blocking, inside }, { hosts }) =>
+      (inside && `give the commit log room: enlarge the disk a little, or shrink the files; see ${fullDiskPage}`) ??
+      outageRemedy(absentNames(hosts)) ??
       'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves' +
-      (blocking !== undefined && full?.length === 1
-        ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it`
-        : '') +
-      `; see ${fullDiskPage}`
+        (blocking !== undefined && full?.length === 1
+          ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it`
+          : '') +
+        `; see ${fullDiskPage}`
   }),
   /** See the setting `foundingHosts`. */
   founding: reasonRow<{ joined: number; of: number }>({
@@ -91,8 +94,17 @@ export const reasonRows = {
     knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
     remedy({ host }, cluster) {
       const member = cluster.hosts.find(({ name }) => name === host)
-      return member === undefined ? 'start this host again, or leave it out of --servers' : awayRemedy(cluster, member)
+      return member === undefined ? 'start this host again, or leave it out of --servers' : awayWays(cluster, member)
     }
+  }),
+  /** `without` names the hosts that healing took out. See the setting `healToTwo`. */
+  healed_to_two: reasonRow<{ without: readonly string[] }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ without }) => `the cluster has healed without ${listed(without)}, so only two hosts hold its data`,
+    cause: 'if one of the two fails, no key can be read or written',
+    remedy: ({ without = [] }, cluster) => thirdHostWays(cluster, without)
   }),
   host_degraded: reasonRow<{ cause: DegradedMark['cause']; piled_up: boolean }>({
     severity: 'problem',
@@ -146,8 +158,8 @@ export const reasonRows = {
     detail: ({ change }) =>
       `${change === 'ring' ? 'the change of the ring' : 'the rise of a bucket’s n'} waits for room on its disk`,
     cause: 'it fetches no more data, so that deletes keep working',
-    remedy: ({ change }, { plan }) =>
-      `enlarge its disk, or delete keys. Or take the change back${change === 'ring' && plan ? ' with carillon abort' : ''}; see ${roomPage}`
+    remedy: ({ change }, { plan, hosts }) =>
+      `enlarge its disk${absentNames(hosts).length > 0 ? '' : ', or delete keys'}. Or take the change back${change === 'ring' && plan ? ' with carillon abort' : ''}; see ${roomPage}`
   }),
   /** `disk_of` is the newcomer itself, or an owner that would gain partitions. */
   join_lacks_room: reasonRow<{ disk_of: string }>({
@@ -156,8 +168,8 @@ export const reasonRows = {
     holdsStop: false,
     detail: ({ disk_of: name }) => `its join waits, because the data would not fit on the disk of ${name}`,
     cause: 'it owns nothing so far, and joins by itself once there is room',
-    remedy: ({ disk_of: name }) =>
-      `enlarge the disk of ${name}, or start further hosts, which then share the data. To go on without room, or to give up, see ${roomPage}`
+    remedy: ({ disk_of: name }, { hosts }) =>
+      `enlarge the disk of ${name}${absentNames(hosts).length > 0 ? '' : ', or start further hosts, which then share the data'}. To go on without room, or to give up, see ${roomPage}`
   }),
   /** The members are those of `Misplacement`. A host in the stage `outside` is not among the hosts of the cluster. */
   host_misplaced: reasonRow<Omit<Misplacement, 'host'>>({
@@ -214,35 +226,6 @@ export const reasonRows = {
     remedy: 'start the host that is down, or replace or remove it',
     causedBy: allAway
   })
-}
-
-/** @param called what the commands call the host and its zone; with placeholders, several hosts can share one remedy */
-export function awayRemedy(
-  cluster: ClusterOutline,
-  host: HostOutline,
-  called: Pick<HostOutline, 'name' | 'zone'> = host
-): string {
-  const isStopped = hasStopped(host.name, cluster)
-  const start = isStopped ? 'start it again once its process has ended' : 'start it again, or restart it if it hangs'
-  if (host.state === 'suspect') return isStopped ? start : 'it may only be slow: look again in a few seconds'
-  const { name, zone } = called
-  const { successor } = host
-  if (successor !== undefined)
-    return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
-  if (cluster.healing?.host === host.name && cluster.healing.state !== 'blocked')
-    return `start it again, or let the cluster heal: ${healingText(cluster.healing, durationText)}. carillon postpone TIME gives it longer`
-  const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit${planCaveat(cluster)}`
-  const cost = costOfRemoval(cluster, host)
-  const ways =
-    cost === undefined
-      ? `run carillon remove ${name}${host.partitions === 0 ? '' : `, or ${replacing}`}`
-      : `${replacing}; or run carillon remove ${name} --accept-loss, which ${cost}`
-  return `${start}. Only if it will never return: ${ways}`
-}
-
-/** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
-export function planCaveat({ plan }: ClusterOutline): string {
-  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
 }
 
 export function crashRemedy(host: string): string {

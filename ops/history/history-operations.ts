@@ -11,7 +11,7 @@ export const historyOperations = {
   history: operation({
     summary: 'Figures of a host in the last hour, one for each interval of 10 seconds, oldest first',
     notes:
-      'The figures are lost when the process ends. `disk_full_seconds` is null in the first ten minutes. Failures leave out probes and `unavailable`. The latency of puts includes deletes. CPU and memory leave out the nats-server.',
+      'The figures are lost when the process ends. `disk_full_seconds` is null in the first ten minutes, unless a host is down and the disk fills fast. Failures leave out probes and `unavailable`. The latency of puts includes deletes. CPU and memory leave out the nats-server.',
     route: 'GET /api/v1/history',
     right: 'reader',
     effect: 'reads',
@@ -32,10 +32,12 @@ export const historyOperations = {
         Object.fromEntries(historyFigures.map(name => [name, list(orNull(number()))])),
         'One array for each figure; null: there was no request to measure'
       ),
-      disk_full_seconds: orNull(number('Time until the disk is full at the rate of the last hour; null: it does not fill')),
+      disk_full_seconds: orNull(
+        number('Time until the disk reaches its high-water mark, at its recent rate; null: it does not fill')
+      ),
       disk_growth: object(
         { observed_seconds: number(), used_bytes_per_second: orNull(number()), data_bytes_per_second: orNull(number()) },
-        'Growth of all files on the disk, and of the host’s own; null in the first ten minutes'
+        'Growth of all files on the disk, and of the host’s own; null until enough has been observed'
       ),
       disk_refuses_writes: flag('true: above its high-water mark; otherwise not set'),
       background: object(

@@ -21,7 +21,8 @@ export class HostHistory {
   /** @param totals may be slow if a thread does not answer */
   constructor(clock: Clock, totals: () => Promise<HostTotals>, metrics: Metrics = silentMetrics) {
     this.#clock = clock
-    const full = 'Time until the disk is full at the rate of the last hour; +Inf if it does not fill'
+    const full =
+      'Time until the disk reaches its high-water mark, at the rate of the last hour or of an outage; +Inf if it does not fill'
     metrics.observe('disk_full_seconds', full, () => this.diskFullSeconds)
     this.#totals = totals
     this.#startedMs = clock.now()

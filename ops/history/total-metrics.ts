@@ -48,6 +48,9 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     diskUsedBytes: sum('disk_used_bytes'),
     diskBytes: sum('disk_bytes'),
     dataBytes: sum('data_bytes'),
+    dataFreeBytes: sum('data_free_bytes'),
+    diskRoomBytes: seriesOf('disk_room_bytes')[0]?.value ?? Number.NaN,
+    hostsDown: sum('host_down'),
     hintsPending: sum('hints_pending'),
     background: { work: byLabel('background_seconds_total', 'work'), held_back: byLabel('background_held_seconds_total', 'by') }
   }

@@ -145,7 +145,7 @@ t.test('status: hosts that report their uptime and files → both for each host,
   )
   const terminal = new TestTerminal(cluster)
   await run(terminal, 'status')
-  t.match(terminal.out, /^data +2\.0 GiB on the disks of 2 hosts/m)
+  t.match(terminal.out, /^data +2\.0 GiB in the files of 2 hosts/m)
   t.match(terminal.out, /^a +up +3 days +1\.0 GiB .*\nb +up +45 seconds /m)
   t.notMatch(terminal.out, /quorum|partition|epoch/)
 })

@@ -267,7 +267,7 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
     return findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!.remedy
   }
   const down = { state: 'down' }
-  t.match(remedyOf({ b: down }, 3), /carillon remove b, or .*carillon replace b NEW/)
+  t.match(remedyOf({ b: down }, 3), /carillon replace b b-2, .*carillon remove b --wait$/)
   for (const remedy of [
     remedyOf({ b: down }, 4),
     remedyOf({ b: down }),
@@ -275,10 +275,10 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
     remedyOf({ b: down, c: { state: 'leaving' } }, 3),
     remedyOf({ b: down, c: { dc: 'dc2' } }, 3)
   ]) {
-    t.match(remedy, /^start it again.*carillon replace b NEW/)
-    t.match(remedy, /carillon remove b --accept-loss, which/)
+    t.match(remedy, /^start it again.*carillon replace b b-2/)
+    t.match(remedy, /carillon remove b --accept-loss/)
   }
-  t.match(remedyOf({ b: down, c: down }, 2), /--accept-loss, which loses the writes/)
+  t.match(remedyOf({ b: down, c: down }, 2), /which loses the writes .*: carillon remove b --accept-loss$/)
   t.match(remedyOf({ b: { ...down, successor: 'c' } }, 3), /^this is the former identity of c/)
   t.match(remedyOf({ b: { state: 'suspect' } }, 3), /^it may only be slow/)
 })
@@ -290,9 +290,9 @@ t.test(
     fits(t, findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
       { severity: 'warning', code: 'host_slow', hosts: ['b'], detail: /accepts connections/, remedy: /carillon top/ }
     ])
-    t.same(shortOf({ silent, cluster: clusterWith({ hosts: { b: { state: 'down' } } }) }), [
-      'problem host_away b',
-      'problem quorum_at_risk'
+    fits(t, findingsOf({ nowMs, cluster: clusterWith({ hosts: { b: { state: 'down' } } }), silent, local: undefined }), [
+      { code: 'host_away', hosts: ['b'], headline: 'down', detail: /^down: it accepts connections/ },
+      { code: 'quorum_at_risk' }
     ])
   }
 )
@@ -365,7 +365,7 @@ t.test(
     t.equal(await run(terminal, 'doctor'), 1)
     t.match(terminal.out, /^problem {2}b: down\n {9}→ start it again/)
     t.match(terminal.out, /^warning {2}this release of the hosts/m)
-    t.ok(terminal.out.split('\n').every(line => line.length <= 80))
+    t.ok(terminal.out.split('\n').every(line => line.length <= 80 || /^ +carillon /.test(line)))
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
     const json = new TestTerminal(cluster)
     t.equal(await run(json, 'doctor', '--json'), 1)
@@ -381,13 +381,27 @@ t.test(
   }
 )
 
-t.test('doctor: a host is away, and the cluster will heal → it says when, and advises no removal', async t => {
+t.test('doctor: a host is away, and the cluster will heal → it says when, and what helps sooner', async t => {
   const facts = clusterWith({ hosts: { b: { state: 'down' } } })
   const healing = { state: 'waiting', host: 'b', seconds_left: 600, seconds_postponed: 0, detail: 'b will be removed' } as const
   const cluster = { ...facts, about: { ...facts.about, healing } }
   const { remedy } = findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!
   t.match(remedy, /b will be removed in 10 minutes/)
-  t.notMatch(remedy, /carillon remove/)
+  t.match(remedy, /Only if it will never return, replace it/)
+})
+
+t.test('doctor: a host is down → the command for its successor joins this cluster, unless a newcomer is there', async t => {
+  const commandsWith = (hosts: Changes['hosts']) => {
+    const cluster = clusterWith({ hosts: { ...hosts, b: { state: 'down', zone: 'east' } } })
+    const { ways } = findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!
+    return ways![1]!.commands
+  }
+  const [start, rest] = ['carillon host --name b-2 --zone east --join', ['carillon replace b b-2', 'carillon commit --wait']]
+  t.same(commandsWith({ a: { route: 'a:7620' }, c: { route: 'c:7620' } }), [`${start} a:7620,c:7620 --newcomers wait`, ...rest])
+  t.equal(commandsWith({ a: { route: '[::1]:7620' } })[0], `${start} '[::1]:7620' --newcomers wait`)
+  t.equal(commandsWith({ a: { route: 'a:0' } })[0], `${start} bus --newcomers wait`)
+  t.equal(commandsWith({ a: { route: 'a:1' }, c: { route: 'c:1', dc: 'dc2' } })[0], `${start} a:1 --dc dc1 --newcomers wait`)
+  t.same(commandsWith({ d: { state: 'joining', waiting: true, zone: 'east' } }), ['carillon replace b d', rest[1]])
 })
 
 function reportWith(changes: Changes) {
@@ -402,10 +416,15 @@ t.test('doctor: two of three owners are down, and a clock is wrong → two cause
   })
   fits(t, report, [
     {
-      lines: ['b, c: down', /^→ for each host: start it again.* zone zone1 .*carillon replace HOST NEW/],
+      lines: ['b, c: down'],
+      ways: [
+        { text: /^for each host: start it again/ },
+        { text: /commit once/, commands: [/--name NEW --zone zone1 /, 'carillon replace HOST NEW', 'carillon commit --wait'] },
+        { commands: ['carillon remove HOST --accept-loss'] }
+      ],
       effects: [/no quorum/, /writes need 2/, /reads need 2/, /^2 more/]
     },
-    { lines: [/^a: the wall clock/, /NTP/], effects: [] }
+    { lines: [/^a: the wall clock/], ways: [{ text: /NTP/ }], effects: [] }
   ])
   t.same(
     findings.flatMap(each => each.caused_by?.join() ?? []),
@@ -416,7 +435,13 @@ t.test('doctor: two of three owners are down, and a clock is wrong → two cause
 t.test('doctor: hosts need different steps, and an effect has a command → no remedy is lost', async t => {
   fits(t, reportWith({ hosts: { b: { state: 'down' }, d: { state: 'suspect' } } }).report, [
     {
-      lines: ['b: down', /^d: does not answer/, /^→ for b: .*carillon replace b NEW/, /^→ for d: it may only be slow/],
+      lines: ['b: down', /^d: does not answer/],
+      ways: [
+        { text: /^for b: / },
+        { commands: [/host/, /replace b b-2/, /commit/] },
+        { commands: [/remove b/] },
+        { text: /^for d: it may only be slow/ }
+      ],
       effects: [/one more host fails$/, /carillon bucket set orders w=0$/]
     }
   ])

@@ -5,6 +5,8 @@ import { diskConcerns } from '../../console/model/host-figures.ts'
 import { reachConcerns } from '../../console/model/reach-table.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { roomReasons } from '../../ops/cluster/cluster-health.ts'
+import { absentNames } from '../../ops/cluster/host-states.ts'
 import { type ClusterFacts, clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { type HealthCode, type HealthReason, healthTable, reasonOf, rowOf } from '../../ops/findings/health-table.ts'
@@ -98,7 +100,7 @@ function consoleOf(trouble: Trouble) {
     const figures = { disk_bytes: [bytes], disk_used_bytes: [used] }
     return { host, disk_full_seconds: seconds, disk_refuses_writes: refuses, figures } as unknown as HostHistoryShown
   })
-  const live = [...diskConcerns(histories), ...reachConcerns(facts.reach)]
+  const live = [...diskConcerns(histories, absentNames(facts.about.hosts)), ...reachConcerns(facts.reach)]
   const { sentence, concerns } = healthOf(facts.about, [], live, clusterFindings(facts, [], Date.now()))
   return { sentence, concerns: concerns.flatMap((concern): Concern[] => [concern, ...(concern.effects ?? [])]) }
 }
@@ -109,6 +111,7 @@ const reasons: Readonly<Record<HealthCode, HealthReason>> = {
   founding: reasonOf('founding', null, { joined: 4, of: 5 }),
   datacenter_leaving: reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'closed' }),
   host_away: reasonOf('host_away', 'a', { state: 'suspect' }),
+  healed_to_two: reasonOf('healed_to_two', null, { without: ['e'] }),
   host_degraded: reasonOf('host_degraded', 'a', { cause: 'disk_slow', piled_up: false }),
   network_slow: reasonOf('network_slow', 'a', {}),
   host_unready: reasonOf('host_unready', 'a', { missing: ['gets fail'] }),
@@ -292,4 +295,58 @@ t.test('a clean stop and an overload → status and the doctor name them, and ad
     t.match(text, /a(?::| is) overloaded$/m)
     t.notMatch(text, /restart/)
   }
+})
+
+const outage = {
+  about: { hosts_needed: 3 },
+  hosts: [{ route: 'a:7620' }, { state: 'down' }],
+  reasons: [reasonOf('host_away', 'b', { state: 'down' })]
+}
+
+/** What status, the doctor and the console say, each as one line. */
+async function viewsOf(trouble: Trouble): Promise<string[]> {
+  const cards = consoleOf(trouble).concerns.map(({ title, cause, next }) => `${title}: ${cause} ${next}`)
+  const views = [await printed(trouble, 'status'), await printed(trouble, 'doctor'), cards.join(' ')]
+  return views.map(text => text.replaceAll(/\s+/g, ' ').toLowerCase())
+}
+
+t.test('a host is down, and a disk fills → each view names the host, the time and the same commands', async t => {
+  const trouble = { ...outage, machines: [disk({ full_in_seconds: 3 * 3_600 })] }
+  for (const text of await viewsOf(trouble)) {
+    t.match(text, 'will be full in 3 hours: nothing expired or deleted is erased while b is down')
+    t.match(text, 'carillon host --name b-2 --zone zone1 --join a:7620 --newcomers wait')
+    t.match(text, 'carillon remove b --wait')
+    t.notMatch(text, /add hosts|delete keys/)
+  }
+  t.match(consoleOf(trouble).sentence, /^b is down, .* A disk will be full in 3 hours\.$/)
+})
+
+t.test('a host is down, and disks are full → no view advises a join, deletes, or a removal that needs room', async t => {
+  const full = disk({ used_bytes: 96 * gb, refuses_writes: true, full_in_seconds: 0 })
+  for (const text of await viewsOf({ ...outage, reasons: [...outage.reasons, reasons.no_room], machines: [full] })) {
+    t.match(text, 'carillon replace b b-2')
+    t.notMatch(text, /add hosts|delete keys|carillon remove|will be full/)
+  }
+})
+
+t.test('a spare is down, and a disk fills → the spare is not blamed', async t => {
+  const hosts = [{}, { state: 'down', waiting: true, partitions: 0 }]
+  for (const text of await viewsOf({ ...outage, hosts, machines: [disk({ full_in_seconds: 3_600 })] })) t.notMatch(text, /erase/)
+})
+
+t.test('the files fill a disk, but are half empty → a warning that says so', async t => {
+  const machines = [disk({ used_bytes: 96 * gb, data_bytes: 96 * gb, data_free_bytes: 40 * gb })]
+  fits(t, (await jsonOf({ machines }, 'doctor')).findings, [{ severity: 'warning', code: 'disk_full', detail: /reuse 40/ }])
+})
+
+t.test('all disks are full, but their tables have room → no view says that partitions refuse writes', async t => {
+  const trouble = { reasons: roomReasons(names, [names], [], [], names) }
+  for (const text of await viewsOf(trouble)) t.match(text, 'have room only inside the table, so some writes may be refused')
+  t.match(await printed(trouble, 'doctor'), /→ give the commit log room/)
+})
+
+t.test('a newcomer waits → status and the console count the hosts alike', async t => {
+  const trouble = { hosts: [{}, {}, {}, { state: 'joining', waiting: true }] }
+  t.match(await printed(trouble, 'status'), /^hosts +3 of 4 up, 1 waiting to join$/m)
+  t.match(consoleOf(trouble).sentence, /^3 of 4 hosts are up, 1 is waiting to join, and every key/)
 })

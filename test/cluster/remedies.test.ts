@@ -23,13 +23,18 @@ import { startCluster, temporaryDirectory } from './cluster-rig.ts'
 t.afterEach(stopHosts)
 
 /** The last test requires one of these for each command in the source of a finding, an alert or a card. */
-const accepted: string[] = []
+const accepted = [
+  // long-outage.test.ts starts this host.
+  'carillon host --name host-4 --zone zone1 --join 127.0.0.1:7621'
+]
 
 const isCommand = (part: string): boolean => part.startsWith('carillon ')
 
 /** The commands that the findings of one kind advise, without the word `carillon`. */
-function advised(findings: readonly Pick<Finding, 'code' | 'remedy'>[], code: string): string[] {
-  const parts = findings.filter(each => each.code === code).flatMap(({ remedy }) => codeParts(remedy))
+function advised(findings: readonly Pick<Finding, 'code' | 'remedy' | 'ways'>[], code: string): string[] {
+  const parts = findings
+    .filter(each => each.code === code)
+    .flatMap(({ remedy, ways }) => ways?.flatMap(({ commands }) => commands) ?? codeParts(remedy))
   return parts.filter(isCommand).map(command => command.replace('carillon ', ''))
 }
 
@@ -141,13 +146,21 @@ t.test('hosts wait, or are lost one by one → they are joined, removed and repl
   addNewcomer(rig)
   await settle('host_waiting')
   lose(rig, 'h4')
-  await settle('host_away', lines => lines.slice(0, 1))
+  await settle('host_away', lines => lines.slice(-1))
   lose(rig, 'h3')
   await settle('bucket_unmet')
-  const newcomer = addNewcomer(rig)
-  await settle('host_away', lines => lines.slice(0, 2).map(line => line.replace('NEW', newcomer)))
+  addNewcomer(rig)
+  await settle('host_away', lines => lines.slice(0, 2))
   lose(rig, 'h2')
   await settle('host_away', lines => lines.slice(-1))
+})
+
+t.test('two of three hosts are lost → the removals that are advised do not wait for each other', async t => {
+  const rig = new JobRig(8)
+  for (const host of ['h2', 'h3']) lose(rig, host)
+  await follow(t, rig, ...(await advisedAt(rig, 'host_away')).filter(line => line.startsWith('remove')))
+  rig.wait(120_000)
+  t.same(await advisedAt(rig, 'host_away'), [])
 })
 
 t.test('a host has another weight in its settings → the ring takes it, for that host alone', async t => {
@@ -173,7 +186,7 @@ t.test('a planned move waits for room → the plan is aborted as advised', async
 t.test('the cluster is about to heal → that is postponed', async t => {
   const rig = new JobRig(4, { hosts: 4, healAfterMs: 600_000 })
   lose(rig, 'h4')
-  await follow(t, rig, ...(await advisedAt(rig, 'host_away')).map(line => line.replace('TIME', '1h')))
+  await follow(t, rig, ...(await advisedAt(rig, 'host_away')).slice(0, 1))
 })
 
 t.test('the removal of a datacenter has stopped half-way → it is completed', async t => {

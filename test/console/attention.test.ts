@@ -56,7 +56,7 @@ t.test('a host is down → its removal is advised only if enough hosts remain', 
   const concernOf = (...others: string[]) =>
     healthOf({ ...clusterOf(['down', ...others], [away]), hosts_needed: 3 }, []).concerns[0]
   fits(t, concernOf('up', 'up'), { next: /remove host-1 --accept-loss/, link: [/replace/, 'Replace it'] })
-  fits(t, concernOf('up', 'up', 'up'), { next: /remove host-1, or/, link: [/replace/, 'Replace or remove it'] })
+  fits(t, concernOf('up', 'up', 'up'), { next: /remove host-1 --wait/, link: [/replace/, 'Replace or remove it'] })
 })
 
 t.test('a spare waits → the cluster is well, and the list offers its join', async t => {

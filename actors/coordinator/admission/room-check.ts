@@ -4,6 +4,7 @@ import { allowsSame } from '../../../model/load/room-gauge.ts'
 import { isInternalKey } from '../../../model/probe-key.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import { highestN } from '../../ring/bucket-table.ts'
+import { downNamesOf } from '../../ring/participants.ts'
 import { type HostView, isDataThreadOf, isReachable, ownersOf, type RingView } from '../../ring/ring-view.ts'
 import type { CoordinatorMessage, StoreRequest } from '../coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
@@ -35,24 +36,33 @@ export function roomFault(
   const needed = quorumOf(owners.length)
   const answered = owners.length - full.length
   if (full.length > 0 && answered < needed) {
-    const away = owners.length < set.present ? '. Expired values stay while a host is down: start, replace or remove it' : ''
     const detail =
       `too few owners of the key have room for new values: ${answered} of ${owners.length}, with ${needed} needed. Above the ` +
-      `high-water mark of their disks (storage.highWater): ${named(full)}. Free space there, delete keys, or add hosts${away}`
+      `high-water mark of their disks (storage.highWater): ${named(full)}. ` +
+      (outageAdvice(state.ring!.view) ?? 'Free space there, delete keys, or add hosts')
     return fault('storage_full', detail, { needed, answered, outcome: 'refused' })
   }
   const all = [...owners, ...ownersAbroad(state.ring!.view, route.partition, route.properties.n)]
   const blocking = all.filter(host => diskOf(host).blocksPuts)
   if (blocking.length > 0) {
     const detail =
-      `every owner of the key stores a new value, and there is no room for it on ${named(blocking)}: ` +
-      'delete keys, enlarge that disk, add hosts, or move data off it with carillon weight or carillon replace'
+      `every owner of the key stores a new value, and there is no room for it on ${named(blocking)}. ` +
+      (outageAdvice(state.ring!.view) ??
+        'Delete keys, enlarge that disk, add hosts, or move data off it with carillon weight or carillon replace')
     return fault('storage_full', detail, { needed: all.length, answered: all.length - blocking.length, outcome: 'refused' })
   }
   if (!room.declinesValues) return undefined
   // This host would have to store the value first. Doors and clients retry at another owner.
-  const detail = `the disk of ${context.host} is too full for new values: use another host, or free space there`
+  const detail = `the disk of ${context.host} is too full for new values. ${outageAdvice(state.ring!.view) ?? 'Use another host, or free space there'}`
   return fault('storage_full', detail, { outcome: 'refused' })
+}
+
+/** While a host is down, no host can join, and deletes leave their tombstones. @returns undefined if none is down */
+function outageAdvice(view: RingView): string | undefined {
+  const down = downNamesOf(view)
+  if (down.length === 0) return undefined
+  const [is, it] = down.length === 1 ? ['is', 'it'] : ['are', 'them']
+  return `Nothing expired or deleted is erased while ${down.join(', ')} ${is} down: start ${it}, or run carillon doctor for other ways`
 }
 
 /** The reachable owners in the other datacenters. */

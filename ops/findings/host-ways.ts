@@ -1,0 +1,109 @@
+// What an operator can do about a missing host, with commands that work as printed. It runs in a browser, too.
+import { durationText, listed } from '../../api/wording.ts'
+import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
+import { absentNames, hasStopped } from '../cluster/host-states.ts'
+import { healingText } from '../plans/healing-text.ts'
+import type { Way } from './finding.ts'
+
+/** One address is enough for a join. The others help if that host fails meanwhile. */
+const routesMax = 3
+const onNewMachine = 'on a new machine, with the other hosts’ settings'
+
+const way = (text: string, ...commands: string[]): Way => ({ text, commands })
+
+/** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
+interface Called {
+  readonly name: string
+  readonly zone: string
+  readonly newName?: string
+}
+
+export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Called = host): string | Way[] {
+  const isStopped = hasStopped(host.name, cluster)
+  const start = isStopped ? 'start it again once its process has ended' : 'start it again, or restart it if it hangs'
+  if (host.state === 'suspect') return isStopped ? start : 'it may only be slow: look again in a few seconds'
+  const { successor } = host
+  if (successor !== undefined)
+    return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
+  const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
+  if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
+  const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called.name)]
+  return [
+    way(start),
+    ...(healing === undefined
+      ? []
+      : [way(`or let the cluster heal: ${healingText(healing, durationText)}. To give it longer`, 'carillon postpone 1h')]),
+    ...forGood.map(({ text, commands }, at) => way(`${at === 0 ? 'only' : 'or,'} if it will never return, ${text}`, ...commands))
+  ]
+}
+
+function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone, newName }: Called): Way[] {
+  if (host.partitions === 0) return []
+  const absent = absentNames(cluster.hosts)
+  const ready = absent.length > 1 ? undefined : newcomersIn(cluster, host.dc).find(each => each.zone === host.zone)
+  const successor = ready?.name ?? newName ?? freeName(cluster, host.name, absent.indexOf(host.name))
+  const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
+  const caveat = `${absent.length > 1 ? '; commit once, after the last replace' : ''}${planCaveat(cluster)}`
+  if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...commands)]
+  const text = `replace it. Run the first command ${onNewMachine}, and the others once that host has started${caveat}`
+  return [way(text, `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
+}
+
+function removingWays(cluster: ClusterOutline, host: HostOutline, name: string): Way[] {
+  const cost = costOfRemoval(cluster, host)
+  // A removal waits until all hosts that are down are named.
+  const wait = absentNames(cluster.hosts).length > 1 ? '' : ' --wait'
+  if (cost !== undefined)
+    return [
+      way(`make sure that it stays off, and go on without it, which ${cost}`, `carillon remove ${name} --accept-loss${wait}`)
+    ]
+  if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]
+  // The cluster refuses to copy more data to disks that are full.
+  if (cluster.health?.reasons.some(({ code }) => code === 'no_room') === true) return []
+  return [way('let the other hosts take over its data, if their disks have room', `carillon remove ${name}${wait}`)]
+}
+
+/** @param without the hosts that healing took out */
+export function thirdHostWays(cluster: ClusterOutline, without: readonly string[]): string | Way[] {
+  const { dc, zone } = cluster.hosts.find(({ partitions }) => partitions > 0) ?? { dc: 'DC', zone: 'ZONE' }
+  const newcomers = newcomersIn(cluster, dc)
+  const joining = newcomers.find(({ waiting }) => waiting !== true)
+  if (joining !== undefined) return `wait until ${joining.name} has joined`
+  const [spare] = newcomers
+  if (spare !== undefined)
+    return [way(`let ${spare.name} join${planCaveat(cluster)}`, `carillon join ${spare.name}`, 'carillon commit --wait')]
+  const isOneZone = cluster.hosts.every(host => host.zone === zone)
+  const name = freeName(cluster, without.at(-1) ?? 'host', 0, without)
+  return [
+    way(`start ${listed(without)} again: it sets its old data aside, and joins by itself`),
+    way(`or start a third host ${onNewMachine}`, hostCommand(cluster, name, isOneZone ? zone : 'ZONE', dc))
+  ]
+}
+
+function newcomersIn({ hosts }: ClusterOutline, dc: string): HostOutline[] {
+  return hosts.filter(host => host.dc === dc && host.state === 'joining' && !hosts.some(each => each.successor === host.name))
+}
+
+/** Without `--join`, a new host would found a cluster of its own. */
+function hostCommand({ hosts }: ClusterOutline, name: string, zone: string, dc: string): string {
+  const routes = hosts.flatMap(host => (host.dc === dc && host.state === 'up' && host.route ? host.route : []))
+  // A host that uses the operator's NATS servers has no port for routes.
+  const list = routes.some(route => route.endsWith(':0')) ? 'bus' : routes.slice(0, routesMax).join() || 'ADDRESS:PORT'
+  // Shells expand the brackets of an IPv6 address.
+  const join = list.includes('[') ? `'${list}'` : list
+  return `carillon host --name ${name} --zone ${zone} --join ${join}${hosts.some(host => host.dc !== dc) ? ` --dc ${dc}` : ''}`
+}
+
+/** A name like `former` with a higher number than any host has: host-4 for host-2 of three. @param skipped names for others */
+function freeName({ hosts }: ClusterOutline, former: string, skipped: number, gone: readonly string[] = []): string {
+  const stem = /\d$/.test(former) ? former.replace(/\d+$/, '') : `${former}-`
+  const numbers = [...gone, ...hosts.map(({ name }) => name)].flatMap(name =>
+    name.startsWith(stem) && /^\d{1,15}$/.test(name.slice(stem.length)) ? Number(name.slice(stem.length)) : []
+  )
+  return `${stem}${Math.max(1, ...numbers) + 1 + Math.max(0, skipped)}`
+}
+
+/** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
+export function planCaveat({ plan }: ClusterOutline): string {
+  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
+}
