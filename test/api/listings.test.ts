@@ -117,3 +117,9 @@ t.test('keys: the request for a page is lost with its host → a second one gets
   const keys = listedKeys(portsOf(admin), 'b', { timeoutMs: 100 })
   t.same([(await keys.next()).value, requests], ['k', 2])
 })
+
+t.test('listing: a limit on the rounds of a page → the same keys in all; a wrong limit is refused', async t => {
+  const { list } = await filledStore(t, ['a'])
+  t.same(await list({ rounds: 1 }), { keys: names, coverage: 1 })
+  for (const rounds of [0, 1.5, 1_001]) await rejectsWith(t, list({ rounds }), { code: 'bad_request', message: /rounds/ })
+})
