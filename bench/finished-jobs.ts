@@ -4,31 +4,68 @@
  */
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
-import { together } from '../api/client/calls/batch.ts'
 import { connect } from '../api/client/client.ts'
 import type { Store } from '../api/client/store.ts'
 import { pointerAt } from '../model/jobs/job-pointer.ts'
+import { keyOfText, partitionOf, positionOf } from '../model/key.ts'
 import type { JobsShown } from '../ops/jobs/job-words.ts'
+import { identityIn } from '../storage/directory/host-identity.ts'
+import { openStore } from './storage/open-store.ts'
+import { writeAll } from './targets/pairs.ts'
 import { askTargets, say } from './targets/setting.ts'
 import { TargetCluster } from './targets/target-cluster.ts'
 import { until } from './targets/waiting.ts'
 
 const finishedPerSecond = 100
-const inFlight = 256
+/** Jobs go on finishing for this long, so that the newest times have tombstones too when the workers start. */
+const aheadSeconds = 300
 const downMsMax = 60_000
+const pointerBucket = '_jobs-orders'
 
-/** Leaves the tombstones of pointers as jobs do that have finished at a steady rate until now. Running those would take far longer. */
-async function finishJobs(store: Store, count: number): Promise<void> {
-  const pointers = store.bucket('_jobs-orders')
-  await together(
-    Array.from({ length: count }, (_, at) => at),
-    inFlight,
-    async at => {
-      const pointer = pointerAt(Date.now() - ((count - at) * 1_000) / finishedPerSecond, `finished${at}`)
-      const { context } = await pointers.set(pointer, { key: `order-${at}`, job: 'mail', etag: '' })
-      await pointers.delete(pointer, { context })
-    }
+/**
+ * Copies the tombstone of one pointer for jobs that finish at a steady rate, straight to the storage of a stopped host. Running
+ * so many jobs would take far longer.
+ */
+async function copyTombstone(data: string, partitions: number, model: string, count: number, nowMs: number): Promise<void> {
+  const placeOf = (pointer: string) => {
+    const key = keyOfText(pointerBucket, pointer)
+    return [partitionOf(positionOf(key), partitions), key] as const
+  }
+  const { generation } = identityIn(data)!
+  const opened = await openStore(data, { generation })
+  const tombstone = Buffer.from(opened.store.read(...placeOf(model))!)
+  const at = (index: number) => placeOf(pointerAt(nowMs + ((index - count) * 1_000) / finishedPerSecond, `finished${index}`))
+  await writeAll(
+    { length: count + aheadSeconds * finishedPerSecond, at },
+    place =>
+      new Promise<void>((resolve, reject) =>
+        opened.store.write(...place, tombstone, 'committed', {
+          settled: why => (why ? reject(new Error(why.detail)) : resolve())
+        })
+      )
   )
+  await opened.end()
+}
+
+/** Kills the third host, and gives the others the tombstones of finished jobs. */
+async function beginOutage(cluster: TargetCluster, store: Store, finished: number): Promise<void> {
+  const survivors = cluster.hosts.slice(0, 2)
+  await store.withJobs('orders').update('first', () => 1)
+  const { partitions } = await store.admin('ring')
+  await cluster.hosts[2]!.stop('SIGKILL')
+  const isDown = async () => (await survivors[0]!.cluster()).hosts.some(({ state }) => state === 'down')
+  await until('the third host is considered down', isDown, downMsMax)
+  const [pointers, model] = [store.bucket(pointerBucket), pointerAt(Date.now(), 'model')]
+  await pointers.set(model, { key: 'first', job: 'mail', etag: '' })
+  await pointers.delete(model)
+  await store.close()
+  await Promise.all(survivors.map(host => host.stop()))
+  say(`writing the tombstones of ${finished} jobs`)
+  const nowMs = Date.now()
+  for (const { place } of survivors) await copyTombstone(place.data, partitions, model, finished, nowMs)
+  for (const host of survivors) host.start()
+  for (const host of survivors) await host.ready()
+  await until('the third host is considered down', isDown, downMsMax)
 }
 
 /** @returns the time from the call of `work` until the job begins, in ms */
@@ -57,14 +94,8 @@ await askTargets(
       atEnd(() => store.close())
       return store
     }
-    const writer = await open()
-    const orders = writer.withJobs<number, { mail: null }>('orders')
-    await orders.update('first', () => 1)
-    await cluster.hosts[2]!.stop('SIGKILL')
-    const isDown = async () => (await cluster.hosts[0]!.cluster()).hosts.some(({ state }) => state === 'down')
-    await until('the third host is considered down', isDown, downMsMax)
-    say(`writing the tombstones of ${finished} jobs`)
-    await finishJobs(writer, finished)
+    await beginOutage(cluster, await open(), finished)
+    const orders = (await open()).withJobs<number, { mail: null }>('orders')
     for (let round = 1; round <= rounds; round++) {
       await orders.update(`due-${round}`, (_, jobs) => (jobs.set('mail', null), 1))
       await wait(1_000 * overdueSeconds)

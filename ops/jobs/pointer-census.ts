@@ -20,8 +20,10 @@ interface Progress {
   readonly listedTo: string
   /** Where the next look for late and restored pointers begins. */
   readonly againFrom: string
-  /** The pointers that were found before `listedTo`; at most `limits.jobsCountedMax`. */
+  /** The oldest pointers that were found, with all before `listedTo`; at most `limits.jobsCountedMax`. */
   readonly pointers: readonly ListedPointer[]
+  /** Whether tombstones kept the last count from the end. The next one then lists nothing twice. */
+  readonly isBehind: boolean
 }
 
 export interface CensusTerms {
@@ -41,7 +43,7 @@ export class PointerCensus {
 
   constructor(kind: 'due' | 'parked') {
     this.#prefix = kind === 'due' ? '' : parkedPrefix
-    this.#progress = { listedTo: this.#keyAt(0), againFrom: this.#keyAt(0), pointers: [] }
+    this.#progress = { listedTo: this.#keyAt(0), againFrom: this.#keyAt(0), pointers: [], isBehind: false }
   }
 
   /** It keeps its progress if it fails. @throws {StoreError} */
@@ -51,7 +53,7 @@ export class PointerCensus {
     const settled = this.#keyAt(terms.wallMs - lagMs)
     const count = new Count(terms, this.#progress, settled)
     try {
-      await count.listAgain()
+      if (!this.#progress.isBehind) await count.listAgain()
       await count.followRemembered()
       await count.listOnwards(end, isDue ? newestShare : 0)
       if (isDue) await count.listNewest()
@@ -83,7 +85,7 @@ class Count {
     this.#terms = terms
     this.listedTo = lowest(listedTo, settled)
     this.#againFrom = againFrom
-    this.remembered = new Map(pointers.filter(({ pointer }) => pointer < this.listedTo).map(each => [each.pointer, each]))
+    this.remembered = new Map(pointers.filter(({ pointer }) => pointer < settled).map(each => [each.pointer, each]))
   }
 
   /** Without many tombstones, this covers all that earlier counts have listed. */
@@ -118,7 +120,7 @@ class Count {
   async listNewest(): Promise<void> {
     const spans = new PointerSpans(this.listedTo, this.#terms.wallMs + 1)
     for (let page = spans.next; page !== undefined; page = spans.next) {
-      if (spans.skippedPages === skippedPagesMax.newest || !this.#mayList()) return
+      if (spans.skippedPages === skippedPagesMax.newest || !this.#mayList(page.to)) return
       const { next, isShort } = await this.#list(page.from, page.to, page.rounds)
       if (isShort && next !== undefined) spans.skip(next)
       else spans.advance(next)
@@ -130,13 +132,20 @@ class Count {
     const found = oldestFirst([...this.rows.values(), ...this.remembered.values()])
     const listedTo = lowest(lowest(this.listedTo, settled), found[limits.jobsCountedMax]?.pointer ?? settled)
     const pointers = found
-      .filter(({ pointer }) => pointer < listedTo)
+      .slice(0, limits.jobsCountedMax)
+      .filter(({ pointer }) => pointer < settled)
       .map(({ pointer, key, job, etag, context }) => ({ pointer, key, job, etag, context }))
-    return { listedTo, againFrom: this.#isAgainComplete || this.#againFrom >= listedTo ? first : this.#againFrom, pointers }
+    const againFrom = this.#isAgainComplete || this.#againFrom >= listedTo ? first : this.#againFrom
+    return { listedTo, againFrom, pointers, isBehind: this.listedTo < settled && this.#hasRoomBefore(this.listedTo) }
   }
 
-  #mayList(): boolean {
-    return this.rows.size < limits.jobsCountedMax && this.#terms.timeLeft() > 0
+  /** Pointers from `end` on do not count, since older ones take their places. */
+  #hasRoomBefore(end: string): boolean {
+    return [...this.rows.keys()].filter(pointer => pointer < end).length < limits.jobsCountedMax
+  }
+
+  #mayList(end = this.listedTo): boolean {
+    return this.#hasRoomBefore(end) && this.#terms.timeLeft() > 0
   }
 
   async #list(from: string, to: string, rounds = pageRounds): Promise<{ next: string | undefined; isShort: boolean }> {

@@ -110,6 +110,8 @@ t.test('jobs: 30,000 have finished while a host is down → later counts skip fe
   // Each listing takes so long that one count cannot skip all tombstones.
   world.cluster.network.setWeather({ delayMinMs: 150, delayMaxMs: 150 })
   t.same(await count(), { keys: ['recent'], more: true })
+  world.cluster.network.setWeather({ delayMinMs: 700, delayMaxMs: 700 })
+  t.same(await count(), { keys: ['recent'], more: true }, 'it is remembered, although no time is left for the newest times')
   world.cluster.network.setWeather({ delayMinMs: 0.2, delayMaxMs: 2 })
   await count()
   t.same(await count(), { keys: ['old', 'recent'], more: false })
