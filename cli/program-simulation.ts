@@ -7,6 +7,8 @@ import { consumerScenarioText, drawConsumerScenario } from '../simulation/consum
 import type { PeriodChoice } from '../simulation/drawn-periods.ts'
 import { runJobs } from '../simulation/jobs/job-run.ts'
 import { drawJobScenario, jobScenarioText } from '../simulation/jobs/job-scenario.ts'
+import { runOutage } from '../simulation/outages/outage-run.ts'
+import { drawOutageScenario, outageScenarioText } from '../simulation/outages/outage-scenario.ts'
 import { runSlowHosts } from '../simulation/slow-hosts/slow-run.ts'
 import { drawSlowScenario, slowScenarioText } from '../simulation/slow-hosts/slow-scenario.ts'
 import type { Violation } from '../simulation/checks/violation.ts'
@@ -61,10 +63,15 @@ const kinds = {
     const outcome = await runSlowHosts(scenario, observer.onLine)
     const failures = Object.entries(outcome.failed).map(([kind, count]) => `, ${count} failed (${kind})`)
     return { outcome, setting: slowScenarioText(scenario), figure: `${outcome.excused} excused${failures.join('')}` }
+  },
+  async outages(seed: number, observer: Observer, sizes: Sizes) {
+    const scenario = { ...drawOutageScenario(seed), ...sizes }
+    const outcome = await runOutage(scenario, observer.onLine)
+    return { outcome, setting: outageScenarioText(scenario), figure: `${outcome.refused} refused for room` }
   }
 }
 
-/** `carillon simulate --consumers`, `--jobs` and `--slow-hosts`: runs the seeds in turn, and prints each outcome as it comes. */
+/** `carillon simulate --jobs` and the other `kinds`: runs the seeds in turn, and prints each outcome as it comes. */
 export async function simulatePrograms(
   terminal: Terminal,
   kind: keyof typeof kinds,

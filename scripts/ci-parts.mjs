@@ -89,6 +89,7 @@ const release = {
   'seeds-consumers': freshSeeds('--consumers --placement teams'),
   'seeds-jobs': freshSeeds('--jobs'),
   'seeds-slow-hosts': freshSeeds('--slow-hosts'),
+  'seeds-outages': freshSeeds('--outages'),
   dense: { about: '3,000 fresh dense runs', commands: [`${simulate} --dense --seed ${firstSeed} --runs 3000`] },
   ...inShares('mutants', 3, someMutants),
   'ring-changes-teams': ringChanges('teams'),

@@ -1,8 +1,9 @@
 import { type Fault, fault } from '../../model/fault.ts'
 import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/moves/healing.ts'
-import { isOwner, remainingWithout, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
+import { leavesTwo } from '../../model/moves/ring-of-two.ts'
 import { otherDatacenters } from '../../model/ring/datacenter.ts'
 import { wireOfHealingToTwo, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
@@ -137,8 +138,7 @@ export function healingStatusOf(
   }
   const { change } = verdict
   const members = ringRowsOf(state)
-  const leavesTwo = isOwner(verdict.subject, members) && remainingWithout(verdict.subject, members) < hostsNeeded(state)
-  const removal = leavesTwo ? 'removed by healToTwo' : 'removed'
+  const removal = leavesTwo(verdict.subject, members, hostsNeeded(state)) ? 'removed by healToTwo' : 'removed'
   const fate = change.kind === 'replace' ? `replaced by ${state.members.get(change.uid)?.name}` : removal
   if (verdict.stands === 'under way' && planIn(members)?.plan.isPaused === true)
     return {

@@ -6,6 +6,7 @@ import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../
 import { planIn } from '../../model/moves/plan.ts'
 import { beingRemoved, type Change, changesOf, possibleWitnessesOf, promisedChanges } from '../../model/moves/ring-change.ts'
 import { copying, tooFew, unready, unseen, whyNotLeave } from '../../model/moves/readiness.ts'
+import { leavesTwo } from '../../model/moves/ring-of-two.ts'
 import { diskOf, outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
@@ -212,13 +213,13 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
   return fault('bad_request', detail)
 }
 
-/** An operator's order takes the place of healing's. Without a confirmation, it could not leave two hosts, and would only cancel that. */
+/** An operator's order replaces that of healing. Without a confirmation it may not leave two hosts, so it would cancel both. */
 function whyNotTakeOver(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
   const { uid, name } = subject
   if (acceptsLoss || deathIn(self, uid)?.order !== 'heal' || self.replaces === uid) return undefined
-  const few = tooFew(subject, ringRowsOf(state), hostsNeeded(state))
+  if (!leavesTwo(subject, ringRowsOf(state), hostsNeeded(state))) return undefined
   const detail = `healing is already removing ${name}, which joins again if it returns: wait for that. To keep it out for good, and go on with two hosts, run carillon remove ${name} --accept-loss`
-  return few && { ...few, detail }
+  return fault('bad_request', detail, { limit: 3, size: 2 })
 }
 
 /** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */

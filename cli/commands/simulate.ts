@@ -57,6 +57,7 @@ interface Flags {
   readonly consumers?: boolean
   readonly jobs?: boolean
   readonly slowHosts?: boolean
+  readonly outages?: boolean
   readonly ringChanges?: string
   readonly dense?: readonly DenseKind[]
   readonly threads: number
@@ -92,7 +93,8 @@ should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs 
 undecided, seconds, failures}, and with --course the count under_load.
 
 --consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
-parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call.
+parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call. With
+--outages, it has refused, which counts the writes that found no room.
 
 --dense --json prints {runs, events, calls, branches, failures: [{seed, kind, trace_hash, violations}]}. branches says how often
 the runs have reached each rare branch of the code.
@@ -149,6 +151,7 @@ export function define(command: Command, terminal: Terminal): void {
       'run writers and workers of jobs instead; the seed draws the load, the faults and, without --hosts, the hosts'
     )
     .option('--slow-hosts', 'make each kind of call while disks, hosts and links are slow instead; the seed draws the cluster')
+    .option('--outages', 'keep one of three hosts away until the disks of the others would fill instead; the seed draws the rest')
     .addOption(denseOption())
     .option(
       '--ring-changes <SCOPE>',
@@ -169,33 +172,33 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
-  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs', '--slow-hosts']
+  const programFlags = ['--consumers', '--jobs', '--slow-hosts', '--outages']
+  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', ...programFlags]
   if (flags.dense !== undefined) {
     const others = ofSeeds.filter(flag => !['--seed', '--seeds', '--runs'].includes(flag))
     refuseUnused(command, [...others, '--placement', '--ring-changes', '--replay'], 'with --dense')
   }
   if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes', '--placement'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
-  if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
-  if (flags.slowHosts === true) refuseUnused(command, ['--consumers', '--jobs'], 'with --slow-hosts')
   if (flags.slowScans === true) refuseUnused(command, ['--acts'], 'with --slow-scans')
   const programs = programsOf(flags)
   if (programs !== undefined) {
-    const own = { consumers: ['--periods'], jobs: ['--periods', '--hosts'], 'slow-hosts': [] }[programs]
+    const own = { consumers: ['--periods'], jobs: ['--periods', '--hosts'], 'slow-hosts': [], outages: [] }[programs]
+    const others = programFlags.filter(flag => flag !== `--${programs}`)
     const drawn = drawingFlags.filter(flag => !['--seed', '--data-threads', ...own].includes(flag))
-    refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
+    refuseUnused(command, [...others, ...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
   if (flags.scenario !== undefined) refuseUnused(command, [...drawingFlags, '--placement'], 'with --scenario')
   if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
 }
 
-function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | undefined {
+function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | 'outages' | undefined {
   if (flags.slowHosts === true) return 'slow-hosts'
-  return (['consumers', 'jobs'] as const).find(kind => flags[kind] === true)
+  return (['consumers', 'jobs', 'outages'] as const).find(kind => flags[kind] === true)
 }
 
 function dataThreadsOption(): Option {
-  const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs)'
+  const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs or --outages)'
   return new Option('--data-threads <N>', text).argParser(counts => countsOf(counts, simulatedThreadsMax))
 }
 

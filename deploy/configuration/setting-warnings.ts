@@ -13,10 +13,12 @@ const plausible = [
 
 /** A host logs these as it starts, and `carillon config check` prints them. */
 export function settingWarnings(given: HostSettings): { key: string; value: number; text: string }[] {
-  return plausible
+  const small = plausible
     .filter(([name, least]) => given[name] > 0 && given[name] < least)
     .map(([name, , text]) => {
       const { key } = settings.find(setting => setting.name === name)!
       return { key, value: given[name], text: `${key} is less than ${text}` }
     })
+  if (!given.healToTwo || given.healAfterMs > 0) return small
+  return [...small, { key: 'healAfterMs', value: 0, text: 'healToTwo has no effect while healAfterMs is 0: set that too' }]
 }

@@ -1,4 +1,4 @@
-import { isGone, type Member } from '../membership/membership.ts'
+import { isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { wireOfAll, wireOfHealingToTwo } from '../wire-version.ts'
 
 /* When healing may leave two hosts where buckets want three. See docs/decisions/0055-healing.md. */
@@ -49,6 +49,12 @@ export function isWaitingHarmful(absent: Member, survivors: readonly Member[]): 
   const beforeBytes = absent.healing?.disk?.dataBytes ?? 0
   const disks = survivors.flatMap(({ healing }) => healing?.disk ?? [])
   return disks.some(({ dataBytes, roomBytes }) => roomBytes === 0 || dataBytes - beforeBytes > roomBytes)
+}
+
+/** Whether healing that removes the subject is healing to two. A host that waits to leave is still an owner then. */
+export function leavesTwo(subject: Member, members: readonly Member[], hostsNeeded: number): boolean {
+  const owners = ringMembers(members)
+  return owners.length === 3 && hostsNeeded === 3 && owners.some(({ uid }) => uid === subject.uid)
 }
 
 export function namesOf(members: readonly Member[]): string {

@@ -184,7 +184,15 @@ t.test(
     const options = '--zones 1,r2 --http-port 8000 --nats-port 8100 --links-port 8200 --route-port 8300 --monitor-port 0'
     t.equal(await run(terminal, ...init, ...options.split(' ')), 0, terminal.err)
     const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
-    const ports = { httpPort: 8000, natsPort: 8100, linksPort: 8200, routePort: 8300, monitorPort: 0, foundingHosts: 2 }
+    const ports = {
+      httpPort: 8000,
+      natsPort: 8100,
+      linksPort: 8200,
+      routePort: 8300,
+      monitorPort: 0,
+      foundingHosts: 2,
+      healToTwo: true
+    }
     const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
     fits(t, a, { ...ports, zone: '1' })
     fits(t, b, { ...ports, zone: 'r2' })

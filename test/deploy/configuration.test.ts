@@ -9,6 +9,7 @@ import { readConfigurationFile } from '../../deploy/configuration/configuration-
 import { configurationDocument, masked, printedSettings } from '../../deploy/configuration/configuration-print.ts'
 import { settings, type HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { isLoopback } from '../../deploy/configuration/configuration-security.ts'
+import { settingWarnings } from '../../deploy/configuration/setting-warnings.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
 
@@ -43,6 +44,13 @@ t.test('configuration: autoscale.removes → only the highest host, unless a pro
   t.equal(read(given('by: event, removes: any')).settings.autoscaleRemoves, 'any')
   for (const by of ['kubernetes', 'local'])
     fits(t, problemsOf(given(`by: ${by}, removes: any`)), [/autoscale\.removes.*highest if/])
+})
+
+t.test('configuration: healToTwo while healing is off → a warning', async t => {
+  const warningsOf = (text: string) => settingWarnings(read({ file: file(text) }).settings).map(each => each.text)
+  fits(t, warningsOf('healToTwo: true'), [/no effect while healAfterMs is 0/])
+  t.same(warningsOf('{ healToTwo: true, healAfterMs: 60000 }'), [])
+  t.equal(read().settings.healToTwo, false)
 })
 
 t.test('configuration: no settings → every setting has its default for a single host, frozen', async t => {

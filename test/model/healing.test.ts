@@ -6,6 +6,7 @@ import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf, type RingOptions } from '../../model/ring/ring.ts'
 import { seated } from '../../model/ring/teams.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
+import { fits } from '../patterns.ts'
 import { newHost } from './members.ts'
 
 type Row = Partial<Member>
@@ -160,5 +161,5 @@ t.test('healToTwo: disks fill, but something rules two hosts out → blocked, wi
     [[...three, filling], { replicaCounts: [3, 4] }, /^3 hosts are too few for 4 replicas, and zone \w+ has no newcomer$/],
     [[absent, filling], {}, /no majority/]
   ]
-  for (const [rows, facts, why] of cases) t.match(judged(rows, facts), why)
+  for (const [rows, facts, why] of cases) fits(t, judged(rows, facts), why)
 })

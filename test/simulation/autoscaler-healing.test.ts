@@ -13,8 +13,8 @@ const podOf = (host: string): string => host.replace(/h(\d+)/, (_, number) => `s
 class StatefulSetRig extends AutoscalerRig {
   replicas = this.cluster.machines.length
 
-  constructor(seed: number, hosts: number) {
-    super(seed, hosts, healAfterMs, { autoscale: { ...settings, stopsLastOnly: true } })
+  constructor(seed: number, hosts: number, healToTwo = false) {
+    super(seed, hosts, healAfterMs, { healToTwo, autoscale: { ...settings, stopsLastOnly: true } })
   }
 
   override take(_: string, order: ScaleOrder, atMs: number): void {
@@ -69,6 +69,25 @@ t.test('autoscaler: the highest of five pods is lost → the cluster grows and s
   t.ok(rig.reaches([0, 1, 2], 3), 'shrunk')
   t.strictSame(rig.cluster.crashes, [])
 })
+
+for (const lost of [0, 2])
+  t.test(`autoscaler: pod ${lost} of three is lost, and the others heal to two at once → a third is requested`, async t => {
+    const rig = new StatefulSetRig(lost + 1, 3, true)
+    const others = [0, 1, 2].filter(ordinal => ordinal !== lost)
+    t.ok(rig.reaches([0, 1, 2], 3))
+    rig.cluster.kill(hostOf(lost), true)
+    // The rig measures no disk, so a row keeps the figures that its host has saved.
+    const survivor = rig.cluster.machine('h2')
+    rig.cluster.kill('h2', false)
+    const members = survivor.saved!.members.map(row =>
+      row.uid === survivor.uid ? { ...row, healing: { ...row.healing!, disk: { dataBytes: 0, roomBytes: 0 } } } : row
+    )
+    survivor.saved = { ...survivor.saved!, members }
+    rig.start('h2')
+    t.ok(rig.reaches(others, 3), 'healed to two')
+    t.ok(rig.reaches([...others, 3], 4), 'grown')
+    t.strictSame(rig.cluster.crashes, [])
+  })
 
 for (const [setting, afterMs, killed, orders] of [
   ['healing is off', 0, ['h2'], 0],

@@ -5,10 +5,11 @@ import { changeKinds } from '../../simulation/ring-changes/change-kinds.ts'
 import { beginChange } from '../../simulation/ring-changes/fault-run.ts'
 import { RingCluster } from '../../simulation/ring-changes/ring-cluster.ts'
 import { fits } from '../patterns.ts'
+import { SmallDisks } from './small-disks-rig.ts'
 
 const kind = changeKinds['heal-to-two']!
 
-/** Three hosts with `healToTwo` and full disks. h2 is cut off, and h1 has begun to remove it, but a pause keeps that from ending. */
+/** Three hosts with `healToTwo` and full disks. h2 is cut off, and the plan that removes it is paused. */
 function whileHealing(): RingCluster {
   const cluster = new RingCluster(1, kind)
   beginChange(cluster, kind, () => {})
@@ -32,6 +33,16 @@ function resume(cluster: RingCluster): void {
   cluster.plan('h1', { what: 'resume' })
   cluster.run(10_000)
 }
+
+t.test('healToTwo: disks fill to a half → status says what it waits for, and then that it will act', async t => {
+  const rig = new SmallDisks([100, 100, 100], { healAfterMs: 60_000, healToTwo: true })
+  const detail = async () => (await rig.site.admin('h1', 'plan', {})).healing?.detail
+  rig.kill('h3')
+  t.match(await detail(), /does not heal: 2 hosts are too few.*healToTwo acts once a disk has grown/)
+  await rig.fill('sessions', 22)
+  rig.site.wait(5_000)
+  t.equal(await detail(), 'h3 is down, and will be removed by healToTwo')
+})
 
 for (const at of ['h1', 'h3'])
   for (const acceptsLoss of [false, true])
@@ -60,7 +71,7 @@ const obstacles: Readonly<Record<string, (cluster: RingCluster) => unknown>> = {
 }
 
 for (const [obstacle, arises] of Object.entries(obstacles))
-  t.test(`healToTwo: ${obstacle} meanwhile → the host keeps its place, and its data`, async t => {
+  t.test(`I60: ${obstacle} while three hosts heal to two → the third keeps its place and data`, async t => {
     const cluster = whileHealing()
     const { uid } = cluster.hosts.machine('h2')
     arises(cluster)
