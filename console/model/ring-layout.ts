@@ -20,9 +20,9 @@ export function partitionLevel(own: readonly string[], reachable: ReadonlySet<st
   return count < quorumOf(own.length) ? 'bad' : count < own.length ? 'warn' : 'good'
 }
 
-/** How many partitions have each level, in words; the worst first. */
-export function ringFacts(owners: Owners, reachable: ReadonlySet<string>): (readonly [Level, string])[] {
-  const levels = owners.map(own => partitionLevel(own, reachable))
+/** How many partitions have each level, in words; the worst first. @param isShort whether the ring itself lacks a host */
+export function ringFacts(owners: Owners, reachable: ReadonlySet<string>, isShort = false): (readonly [Level, string])[] {
+  const levels = owners.map(own => partitionLevel(own, reachable)).map(level => (isShort && level === 'good' ? 'warn' : level))
   const words = {
     bad: ['has no quorum', 'have no quorum'],
     warn: ['lacks a replica', 'lack a replica'],

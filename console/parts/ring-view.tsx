@@ -56,6 +56,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
   const lookup = useLookup()
   const owners = ring.value?.owners ?? []
   const reachable = reachableHosts(cluster)
+  const hasHealedToTwo = cluster.health.reasons.some(({ code }) => code === 'healed_to_two')
   const drawn = new Set([...owners.flat(), ...moving.moves.map(({ host }) => host)])
   const highlighted = chosen !== undefined && drawn.has(chosen) ? chosen : undefined
   const dc = cluster.datacenters.length > 1 ? cluster.hosts.find(({ name }) => drawn.has(name))?.dc : undefined
@@ -84,7 +85,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
           />
           <div>
             <ul class="ring-facts">
-              {ringFacts(owners, reachable).map(([level, text]) => (
+              {ringFacts(owners, reachable, hasHealedToTwo).map(([level, text]) => (
                 <li key={level} class={level}>
                   {text}
                 </li>

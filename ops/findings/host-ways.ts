@@ -100,7 +100,8 @@ function freeName({ hosts }: ClusterOutline, former: string, skipped: number, go
   const numbers = [...gone, ...hosts.map(({ name }) => name)].flatMap(name =>
     name.startsWith(stem) && /^\d{1,15}$/.test(name.slice(stem.length)) ? Number(name.slice(stem.length)) : []
   )
-  return `${stem}${Math.max(1, ...numbers) + 1 + Math.max(0, skipped)}`
+  const number = Math.max(1, ...numbers) + 1 + Math.max(0, skipped)
+  return `${stem}${`${number}`.padStart(former.length - stem.length, '0')}`
 }
 
 /** A commit carries out all staged changes, and nothing can be staged while a plan runs. */

@@ -246,7 +246,9 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
 ]
 
 function checkWidth(t: Test, out: string): void {
-  for (const line of out.split('\n')) t.ok(line.length <= width, `${line.length}: ${line}`)
+  // A command stays on one line, so that it can be copied.
+  for (const line of out.split('\n').filter(each => !/^ {13,}carillon (?:host|replace|remove) /.test(each)))
+    t.ok(line.length <= width, `${line.length}: ${line}`)
 }
 
 for (const [words, kept] of cases) {

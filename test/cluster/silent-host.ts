@@ -114,7 +114,7 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
         fits(
           t,
           findings.filter(({ code }) => code === 'host_away'),
-          [{ hosts: ['host-2'], detail: 'it accepts connections but does not answer' }]
+          [{ hosts: ['host-2'], detail: /down: it accepts connections but does not answer$/ }]
         )
         t.equal(
           findings.some(({ code, hosts }) => code === 'nats_server_outdated' && hosts.includes('host-1')),

@@ -25,6 +25,7 @@ t.test('partitions by owner → one arc for each host, in the order of the hosts
 
 t.test('hosts are away → partitions without a quorum come before those that lack a replica', async t => {
   t.strictSame(ringFacts(owners, new Set('abcd')), [['good', '5 partitions have all their replicas']])
+  t.strictSame(ringFacts(owners, new Set('abcd'), true), [['warn', '5 partitions lack a replica']])
   t.strictSame(ringFacts(owners, new Set('bc')), [
     ['bad', '1 partition has no quorum'],
     ['warn', '4 partitions lack a replica']
