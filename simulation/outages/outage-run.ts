@@ -23,8 +23,6 @@ export interface OutageOutcome {
   readonly violations: readonly Violation[]
 }
 
-/** The load fills it in about a minute. Live values take a tenth of it. */
-const diskBytes = 800_000
 const diskHighWater = 0.9
 const blowMsMax = 3_000
 /** With an obstacle, the disks stay full for this long. */
@@ -94,7 +92,7 @@ class OutageRun {
   async #prepare(): Promise<void> {
     const world = this.#world
     const { cluster } = world
-    const { obstacle, hasZones } = this.#scenario
+    const { obstacle, hasZones, diskBytes } = this.#scenario
     if (obstacle === 'setting') cluster.machine(pick(this.#survivors, this.#dice)).healToTwo = false
     for (const machine of cluster.machines) {
       if (hasZones) machine.settings = { zone: `zone-of-${machine.name}` }
@@ -155,7 +153,7 @@ class OutageRun {
   async #serveAsTwo(): Promise<void> {
     await this.#await('the absent host is not out', () => this.#isOut)
     this.#world.say('two hosts remain')
-    const enough = this.#load.sessions + diskBytes / sessionBytes
+    const enough = this.#load.sessions + this.#scenario.diskBytes / sessionBytes
     await this.#await('two hosts have not taken a disk’s size', () => this.#load.sessions >= enough)
   }
 

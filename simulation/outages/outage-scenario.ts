@@ -26,12 +26,18 @@ export interface OutageScenario {
   readonly returns: 'early' | 'late'
   /** What strikes as the removal begins, and again as the host returns. */
   readonly blow: 'none' | 'restart' | 'loss'
+  readonly diskBytes: number
 }
+
+/** The load fills it in about a minute, so the healing has half a minute. Live values take a tenth of it. */
+const smallDiskBytes = 800_000
+/** The check of a transfer waits 30 s for a lost reply, which alone is that half minute. */
+const lossyDiskBytes = 1_400_000
 
 export function drawOutageScenario(seed: number): OutageScenario {
   const dice = new SeededRandom(seed).fork('outages')
   const roundMs = 1_500 + dice.below(3_000)
-  return {
+  const drawn: Omit<OutageScenario, 'diskBytes'> = {
     seed,
     periods: {
       ...periodDefaults,
@@ -48,6 +54,7 @@ export function drawOutageScenario(seed: number): OutageScenario {
     returns: dice.next() < 0.4 ? 'early' : 'late',
     blow: pick(['none', 'restart', 'restart', 'loss'] as const, dice)
   }
+  return { ...drawn, diskBytes: drawn.blow === 'loss' ? lossyDiskBytes : smallDiskBytes }
 }
 
 /** The scenario in a few lines, for people. */

@@ -27,7 +27,7 @@ for (const [name, setting] of Object.entries(settings))
   })
 
 t.test('I60: healing is due only after the disks are full → reported', async t => {
-  const { violations } = await runOutage({ ...drawOutageScenario(2), obstacle: 'none', returns: 'early', healAfterMs: 90_000 })
+  const { violations } = await runOutage({ ...drawOutageScenario(2), obstacle: 'none', returns: 'early', healAfterMs: 150_000 })
   t.strictSame(
     violations.map(({ invariant }) => invariant),
     ['I60']
