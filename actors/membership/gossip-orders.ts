@@ -66,11 +66,12 @@ function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefine
   if (state.cluster === undefined || !isOwner(subject, members)) return undefined
   const turn = [...going, subject].map(({ uid }) => ({ kind: 'remove', uid }) as const)
   const { name } = subject
+  // Deletes free nothing while a host is down.
   const [change, remedy] =
     subject.state === 'down'
       ? ['removal', `Start a host with --newcomers wait, and run carillon replace ${name} NEW and carillon commit`]
-      : ['leave', 'Add a host first']
-  const override = 'or enlarge the disks, or delete keys. To begin all the same, add --ignore-room'
+      : ['leave', 'Add a host first, or delete keys']
+  const override = 'or enlarge the disks. To begin all the same, add --ignore-room'
   return whyNoRoom(outlookOf([turn], members, state.cluster), `the ${change} of ${name}`, `${remedy}; ${override}`)
 }
 

@@ -57,8 +57,8 @@ export class Greetings {
       const lastMs = before.get(lifeOf(host)) ?? Number.NEGATIVE_INFINITY
       const isDue = nowMs - lastMs >= this.#intervalMs
       greetedMs.set(lifeOf(host), isDue ? nowMs : lastMs)
-      for (let at = 0; isDue && at < host.threads; at++)
-        answers.push(this.#greet(threadAddressOf(host.name, dataThreadOf(host, at))))
+      if (!isDue) continue
+      for (let at = 0; at < host.threads; at++) answers.push(this.#greet(threadAddressOf(host.name, dataThreadOf(host, at))))
     }
     return answers
   }
