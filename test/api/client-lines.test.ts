@@ -2,7 +2,7 @@ import { promisify, types } from 'node:util'
 import t from 'tap'
 import SessionStore from '../../api/adapters/express-session.ts'
 import { createKeyv } from '../../api/adapters/keyv.ts'
-import type { StoreError } from '../../api/client/errors.ts'
+import { errorOf, type StoreError } from '../../api/client/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
@@ -59,10 +59,38 @@ t.test(
     const change = async (value = 0) => (await bucket.get('k', { timeoutMs: 50 }), value + 1)
     const burst = Promise.all(times(60, () => bucket.update('k', change, { timeoutMs: 50 })))
     await run(pause(cluster.clock, 100))
+    const later = Promise.allSettled(times(60, () => bucket.get('k', { timeoutMs: 50 })))
     fits(t, await run(rejection(bucket.set('k', 0, { timeoutMs: 50 }))), { code: 'overloaded', outcome: 'refused' })
-    fits(t, await run(Promise.all([bucket.get('k'), burst])), { 0: { value: 60 } })
+    fits(t, await run(Promise.all([bucket.get('k'), burst, later])), { 0: { value: 60 } })
   }
 )
+
+t.test('line: a pool of workers keeps its key overdue, but never makes more calls wait → all are served', async t => {
+  const { store, run } = storeRig()
+  const bucket = store.bucket<number>('b')
+  const work = async (): Promise<void> => {
+    for (let round = 0; round < 3; round++) await bucket.update('k', (value = 0) => value + 1, { timeoutMs: 50 })
+  }
+  await run(Promise.all(times(40, work)))
+  fits(t, await run(bucket.get('k')), { value: 120 })
+})
+
+t.test('line: one write is not answered, or functions throw timeouts of their own → the updates behind are served', async t => {
+  const { store, cluster, replica, run } = storeRig()
+  const bucket = store.bucket<number>('b')
+  const burst = (key: string) => Promise.allSettled(times(20, () => bucket.update(key, (value = 0) => value + 1)))
+  const served = (outcomes: { status: string }[]): number => outcomes.filter(({ status }) => status === 'fulfilled').length
+  let lost = 1
+  cluster.answer = (request, ...rest) => (request.kind === 'put' && lost-- > 0 ? undefined : replica.answer(request, ...rest))
+  t.equal(served(await run(burst('k'))), 19)
+
+  const failing = async (): Promise<number> => {
+    await pause(cluster.clock, 3_000)
+    throw errorOf(fault('timeout', 'another key was not served'))
+  }
+  const failed = Promise.allSettled(times(3, () => bucket.update('other', failing)))
+  t.same((await run(Promise.all([failed, burst('other')]))).map(served), [0, 20])
+})
 
 t.test(
   'line: an unordered read, alone or in a batch → passes a write that hangs; another value of the option → refused',
@@ -115,10 +143,10 @@ t.test('line: the hosts are silent → updates are refused within two timeouts, 
 })
 
 t.test('line: an update waits behind a call with a longer timeout that hangs → it is refused after its own', async t => {
-  const { store, cluster, errorOf } = storeRig({}, () => undefined)
+  const { store, cluster, run } = storeRig({}, () => undefined)
   const bucket = store.bucket('b')
   void rejection(bucket.update('k', () => 1, { timeoutMs: 60_000 }))
-  fits(t, await errorOf(bucket.update('k', () => 2)), { code: 'timeout', outcome: 'refused' })
+  fits(t, await run(rejection(bucket.update('k', () => 2))), { code: 'timeout', outcome: 'refused' })
   t.ok(cluster.clock.now() < 2_100)
 })
 

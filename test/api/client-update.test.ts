@@ -205,6 +205,7 @@ t.test('update: values that others stored → the content type stays if it can h
     ['application/geo+json', '{"x":1}', { x: 2 }, 'application/geo+json', '{"x":2}'],
     ['image/png', 'abc', Buffer.from('def'), 'image/png', 'def'],
     ['application/json', '"a"', 'b', 'application/json', '"b"'],
+    ['application/json', '{"broken', Buffer.from('12'), 'application/octet-stream', '12'],
     ['text/plain', 'tea', { cups: 1 }, 'application/json', '{"cups":1}'],
     ['text/plain', 'tea', '\ud83d', 'application/json', '"\\ud83d"'],
     ['image/png', 'abc', 'gone', 'application/json', '"gone"'],

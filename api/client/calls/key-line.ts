@@ -22,8 +22,8 @@ export type ReadOrder = boolean | 'yielding'
 
 /** Waiting calls from which a line is crowded. Higher: readers of the adapters wait longer. Lower: more of them see later writes. */
 const crowdedCallsMin = 8
-/** Waiting calls from which an overdue line refuses new ones. Higher: longer waits behind slow functions. Lower: more refusals. */
-const overdueCallsMin = 16
+/** How many calls longer an overdue line may get. Higher: longer waits behind slow functions. Lower: more refusals. */
+const overdueGrowthMax = 16
 /** The last writes of a burst, which run one at a time. Higher: a burst takes more round trips. Lower: more of it is concurrent. */
 const burstTail = 16
 /** Most writes of a burst in flight. Higher: fewer round trips, but each write waits longer at its host. */
@@ -95,13 +95,18 @@ export class KeyLine {
   servedMs = Number.NEGATIVE_INFINITY
   /** When the line last made progress while calls waited, also within a call. Never before `servedMs`. */
   movedMs = Number.NEGATIVE_INFINITY
-  /** Whether the call that ended last was not served. */
-  isStalled = false
+  /** How many turns in a row have ended without being served, and when the last did. One may just have met a host's death. */
+  stalls = 0
+  stalledMs = Number.NEGATIVE_INFINITY
+  /** What a function of the program threw last. It says nothing about the hosts of this key. */
+  thrown: unknown = undefined
   callbacks: Set<Callback> | undefined = undefined
   first: KeyCall | undefined = undefined
   #last: KeyCall | undefined = undefined
   /** Number of waiting calls. */
   length = 0
+  /** The greatest `length` before the first call was overdue. A pool of workers stays within it, whereas a growing load does not. */
+  #longest = 0
 
   constructor(key: Key, hash?: number) {
     this.key = key
@@ -123,7 +128,11 @@ export class KeyLine {
 
   /** Whether a new call would only lengthen a wait that is already beyond its timeout. */
   isOverdueFor({ timeoutMs }: KeyCall, nowMs: number): boolean {
-    return this.length >= overdueCallsMin && this.first!.overdue === 'yes' && nowMs - this.first!.sinceMs >= timeoutMs
+    return this.length >= this.#longest + overdueGrowthMax && nowMs - this.first!.sinceMs >= timeoutMs && this.#isOverdue
+  }
+
+  get #isOverdue(): boolean {
+    return this.first?.overdue === 'yes'
   }
 
   /** The write that a yielding read follows instead of joining the line. Not an update, whose function may await the read. */
@@ -134,6 +143,7 @@ export class KeyLine {
 
   push(call: KeyCall): void {
     this.length += 1
+    if (!this.#isOverdue) this.#longest = Math.max(this.#longest, this.length)
     call.line = this
     call.ahead = this.#last
     if (this.#last === undefined) this.first = call
@@ -143,7 +153,7 @@ export class KeyLine {
 
   remove(call: KeyCall): void {
     const { ahead, behind } = call
-    this.length -= 1
+    if (--this.length === 0) this.#longest = 0
     if (ahead === undefined) this.first = behind
     else ahead.behind = behind
     if (behind === undefined) this.#last = ahead

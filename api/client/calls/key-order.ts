@@ -116,6 +116,8 @@ export class KeyOrder {
     this.#callbacks.add(callback)
     try {
       return await this.#current.run(callback, run)
+    } catch (error) {
+      throw (line.thrown = error)
     } finally {
       callback.state = 'ended'
       if (passing.running > 0) await this.#wait(new KeyCall(line.key, 'update', Number.POSITIVE_INFINITY, nothing), passing)
@@ -244,8 +246,9 @@ export class KeyOrder {
     if (Number.isFinite(call.timeoutMs)) this.#wheel.add(call, this.#clock.now() + call.timeoutMs)
   }
 
-  #deadlineOf({ sinceMs, timeoutMs }: KeyCall, { movedMs }: KeyLine): number {
-    return Math.max(sinceMs, movedMs, this.#core.resumedMs) + timeoutMs
+  #deadlineOf({ kind, sinceMs, timeoutMs }: KeyCall, { movedMs, stalls, stalledMs }: KeyLine): number {
+    const excusedMs = kind === 'update' && stalls === 1 ? stalledMs : sinceMs
+    return Math.max(sinceMs, excusedMs, movedMs, this.#core.resumedMs) + timeoutMs
   }
 
   /** Starts the calls whose turn has come. */
@@ -294,9 +297,15 @@ export class KeyOrder {
   #end(call: KeyCall, line: KeyLine, error: unknown): void {
     call.caller?.calls.delete(call)
     if (line.first !== undefined && !(error instanceof AbortError)) {
-      line.isStalled = isStall(error)
+      if (error === line.thrown || !isStall(error)) {
+        line.stalls = 0
+        line.servedMs = this.#clock.now()
+      } else if (line.running === 1) {
+        line.stalls += 1
+        line.stalledMs = this.#clock.now()
+      }
       // The steps of a call that was not served were no progress: hosts may answer each update's read, and none of the writes.
-      line.movedMs = line.servedMs = line.isStalled ? line.servedMs : this.#clock.now()
+      line.movedMs = line.servedMs
     }
     if (--line.running === 0) this.#advance(line)
   }
@@ -310,9 +319,9 @@ export class KeyOrder {
     if (deadlineMs > this.#clock.now()) return this.#wheel.add(call, deadlineMs)
     const [callback] = line.callbacks ?? []
     const waitsForProgram = callback !== undefined || line.unsent > 0
-    // An update may take many steps and pauses. It fails by itself as soon as one of its requests is not answered in time.
-    const followsUpdate = line.kind === 'update' && line.timeoutMs <= timeoutMs && !line.isStalled
-    if (call.kind === 'update' ? !waitsForProgram && !followsUpdate : !waitsForProgram || timeoutMs < this.#timeoutMs) {
+    // The call ahead may take many steps and pauses. It fails by itself as soon as one of its requests is not answered in time.
+    const awaitsOutcome = line.timeoutMs <= timeoutMs && line.stalls < 2
+    if (call.kind === 'update' ? !waitsForProgram && !awaitsOutcome : !waitsForProgram || timeoutMs < this.#timeoutMs) {
       this.#fail(call, timedOut(call))
       this.#advance(line)
     } else if (callback?.state === 'running' && call.kind !== 'update') this.#pass(callback)

@@ -23,6 +23,8 @@ export function withKeptType(
     if (contentType === encoded.contentType) return encoded
     // Hosts refuse other types from a client.
     if (!printable.test(contentType)) continue
+    // Malformed text or JSON is read as bytes. With its type, the new bytes might be read as something else.
+    if (isBytes && (jsonTypes.test(contentType) || textTypes.test(contentType))) continue
     if (isBytes) return { bytes: encoded.bytes, contentType }
     if (jsonTypes.test(contentType)) return { bytes: encoded.bytes, contentType: keptJsonType(contentType) }
     if (textTypes.test(contentType) && typeof value === 'string') return asText(value, contentType) ?? encoded
