@@ -70,6 +70,8 @@ export interface DiskFacts extends Partial<DataBytes> {
   readonly free_bytes?: number
   /** What the table's records take, without the log and the reserve. Releases up to 0.6.0 leave it out. */
   readonly table_bytes?: number
+  /** Data from before a healing, which the host deletes once it needs the room; absent if there is none. */
+  readonly set_aside_bytes?: number
   /** Seconds until the disk is full at the pace of up to an hour; null if it is not filling, or not known yet. */
   readonly full_in_seconds: number | null
   /** What that forecast rests on. Earlier releases leave it out. */

@@ -188,9 +188,8 @@ export const keptFields = [
 /** The terms of a row on which rings, their changes and orders depend. Measurements are not among them. */
 function termsOf(member: Member): string {
   const { standing, state, dc, seat, version, healing } = member
-  const kept = keptFields.map(field =>
-    field === 'healing' ? [healing?.afterMs ?? 0, healing?.toTwo, healing?.postponement, healing?.disk?.hold?.uid] : member[field]
-  )
+  const terms = [healing?.afterMs ?? 0, healing?.toTwo, healing?.writeQuorum, healing?.postponement, healing?.disk?.hold?.uid]
+  const kept = keptFields.map(field => (field === 'healing' ? terms : member[field]))
   return JSON.stringify([standing, isGone(state), dc, seat, version, kept])
 }
 

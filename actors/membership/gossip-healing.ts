@@ -3,7 +3,7 @@ import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponeme
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
-import { leavesTwo } from '../../model/moves/ring-of-two.ts'
+import { leavesTwo, suitsTwo } from '../../model/moves/ring-of-two.ts'
 import { otherDatacenters } from '../../model/ring/datacenter.ts'
 import { wireOfHealingToTwo, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
@@ -56,11 +56,13 @@ function isOnAnywhere({ members }: GossipState): boolean {
 function announceSetting(state: GossipState, context: GossipContext): void {
   const { healing, ...rest } = selfOf(state, context)
   const { healAfterMs: afterMs = 0, healToTwo = false, defaults } = context.resources
-  const toTwo = healToTwo && speaks(state, wireOfHealingToTwo) ? { writeQuorum: defaults.w } : undefined
+  const toTwo = healToTwo && speaks(state, wireOfHealingToTwo) ? true : undefined
+  // The host that is taken out needs no `healToTwo`, and its writes are those at risk.
+  const writeQuorum = !suitsTwo(defaults.w) && speaks(state, wireOfHealingToTwo) ? defaults.w : undefined
   // A member has gone back to an earlier release.
   if (healing !== undefined && !speaks(state, wireOfJointJoinsAndHealing)) setSelf(state, rest, context)
-  else if (afterMs !== (healing?.afterMs ?? 0) || toTwo?.writeQuorum !== healing?.toTwo?.writeQuorum)
-    announce(state, { afterMs, toTwo }, context)
+  else if (afterMs !== (healing?.afterMs ?? 0) || toTwo !== healing?.toTwo || writeQuorum !== healing?.writeQuorum)
+    announce(state, { afterMs, toTwo, writeQuorum }, context)
 }
 
 /** Earlier releases would drop the terms from the row, and so never agree on its digest. */

@@ -47,7 +47,9 @@ export function measureDisk(state: GossipState, context: GossipContext): void {
 export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipContext): void {
   const self = selfOf(state, context)
   if (facts.bytes === 0 || isGone(self.state)) return
-  const size = diskSizeOf(facts, context.resources.diskHighWater ?? 0)
+  const measured = diskSizeOf(facts, context.resources.diskHighWater ?? 0)
+  // Data that is set aside gives way only as the disk fills, so it must not keep a join from beginning.
+  const size = { ...measured, freeBytes: Math.min(measured.bytes, measured.freeBytes + (facts.set_aside_bytes ?? 0)) }
   const ownBytes = Math.max(0, (facts.data_bytes ?? 0) - (facts.data_free_bytes ?? 0))
   const dataBytes = facts.table_bytes ?? ownBytes
   const before = self.healing?.disk

@@ -33,6 +33,7 @@ const hasDisk = 2
 const hasSize = 4
 const hasHold = 8
 const hasToTwo = 16
+const hasWriteQuorum = 32
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -193,13 +194,14 @@ function readDeath(reader: Reader): Death {
   return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
 }
 
-function writeHealing({ afterMs, postponement, disk, toTwo }: HealingTerms, writer: Writer): void {
+function writeHealing({ afterMs, postponement, disk, toTwo, writeQuorum }: HealingTerms, writer: Writer): void {
   const sizeFlags = disk?.size === undefined ? 0 : hasSize | (disk.hold === undefined ? 0 : hasHold)
   const diskFlags = disk === undefined ? 0 : hasDisk | sizeFlags
-  writer.u8((postponement === undefined ? 0 : hasPostponement) | diskFlags | (toTwo === undefined ? 0 : hasToTwo))
+  const twoFlags = (toTwo === undefined ? 0 : hasToTwo) | (writeQuorum === undefined ? 0 : hasWriteQuorum)
+  writer.u8((postponement === undefined ? 0 : hasPostponement) | diskFlags | twoFlags)
   for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)])
     if (figure !== undefined) writer.varint(figure)
-  if (toTwo !== undefined) writer.varint(toTwo.writeQuorum)
+  if (writeQuorum !== undefined) writer.varint(writeQuorum)
 }
 
 function readHealing(reader: Reader): HealingTerms {
@@ -208,7 +210,8 @@ function readHealing(reader: Reader): HealingTerms {
     afterMs: reader.varint(),
     ...((flags & hasPostponement) === 0 ? {} : { postponement: { id: reader.varint(), ms: reader.varint() } }),
     ...((flags & hasDisk) === 0 ? {} : { disk: readDisk(flags, reader) }),
-    ...((flags & hasToTwo) === 0 ? {} : { toTwo: { writeQuorum: reader.varint() } })
+    ...((flags & hasToTwo) === 0 ? {} : { toTwo: true }),
+    ...((flags & hasWriteQuorum) === 0 ? {} : { writeQuorum: reader.varint() })
   }
 }
 

@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import { assert } from '../../model/assertion.ts'
+import type { DiskFacts } from '../../model/machine-facts.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -95,6 +96,17 @@ export function watchSetAside(data: string, log: Log): (roomBytes: number) => Pr
       (error: Error) =>
         log.error({ error: error.message, ...fields }, 'the data that was set aside cannot be deleted: delete it by hand')
     )
+  }
+}
+
+/** What `watchSetAside` can still free. An operator may delete or rename a copy at any time. */
+export function setAsideFacts(data: string): Pick<DiskFacts, 'set_aside_bytes'> {
+  try {
+    const bytes = bytesOf(copiesIn(data))
+    return bytes === 0 ? {} : { set_aside_bytes: bytes }
+  } catch {
+    // The copy is being deleted, or cannot be read.
+    return {}
   }
 }
 

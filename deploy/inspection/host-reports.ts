@@ -19,6 +19,7 @@ import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { chosenKeptSettings, type HostSettings } from '../configuration/configuration-schema.ts'
 import type { DiskWatch } from '../disk/disk-watch.ts'
+import { setAsideFacts } from '../disk/set-aside.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { TableSpace } from '../disk/table-space.ts'
 import type { HostThreads } from '../host-threads.ts'
@@ -169,6 +170,7 @@ export class HostReports {
           {
             growth: history.diskGrowth,
             table_bytes: space.tableBytes,
+            ...setAsideFacts(data),
             ...space.bytes()
           },
           space.reclaimableBytes

@@ -17,7 +17,7 @@ export function machineFacts(
   diskFullSeconds = Number.POSITIVE_INFINITY,
   certificateExpiresMs: number | null = null,
   refusesWrites = false,
-  own?: Pick<DiskFacts, keyof DataBytes | 'growth' | 'table_bytes'>,
+  own?: Pick<DiskFacts, keyof DataBytes | 'growth' | 'table_bytes' | 'set_aside_bytes'>,
   reclaimableBytes = 0
 ): MachineFacts {
   const disk = diskOf(data)

@@ -56,8 +56,10 @@ export interface HealingTerms {
   readonly postponement?: Postponement | undefined
   /** Releases up to 0.6.0 measure it only while a member is down. */
   readonly disk?: DiskUse | undefined
-  /** Set if it has the setting `healToTwo`, and all members know that setting. It comes with its setting `writeQuorum`. */
-  readonly toTwo?: { readonly writeQuorum: number } | undefined
+  /** Set if it has the setting `healToTwo`, and all members know that setting. */
+  readonly toTwo?: true | undefined
+  /** Its setting `writeQuorum`, if that rules two hosts out and all members know `healToTwo`. */
+  readonly writeQuorum?: number | undefined
 }
 
 /** One of several hosts that join together, with the seat for which their ring is prepared. */
@@ -274,9 +276,9 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
 
 function healingWords({ healing, isHealed = false }: Partial<Member>): readonly unknown[] {
   if (healing === undefined && !isHealed) return []
-  const { afterMs, postponement, disk, toTwo } = healing ?? {}
+  const { afterMs, postponement, disk, toTwo, writeQuorum } = healing ?? {}
   const words = [isHealed, afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)]
-  return toTwo === undefined ? words : [...words, 'two', toTwo.writeQuorum]
+  return toTwo === undefined && writeQuorum === undefined ? words : [...words, toTwo !== undefined, writeQuorum ?? 0]
 }
 
 /** The figures of a disk that earlier releases do not know. */

@@ -47,7 +47,7 @@ export type HealingVerdict =
 /** A host needs room for this many times its estimated gain, since partitions differ in size and keep growing. */
 const roomFactor = 1.5
 
-const ampleRoomText = 'healToTwo acts once a disk has grown by more than the room that it has left'
+const ampleRoomText = 'healToTwo acts once a disk has grown by more than the room that it has left, or is full'
 
 /** The setting that applies: the highest of the owners that run, or 0 if any of them has healing off. */
 export function healAfterMsOf(members: readonly Member[]): number {

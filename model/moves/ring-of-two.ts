@@ -32,13 +32,18 @@ export function whyNotTwo(
   const quorums = [
     ...[...writeQuorums].map(([w, bucket]) => ({ w, text: `the bucket ${bucket} has w = ${w}` })),
     ...present.map(({ name, healing }) => {
-      const w = healing?.toTwo?.writeQuorum ?? 0
+      const w = healing?.writeQuorum ?? 0
       return { w, text: `${name} has writeQuorum ${w}` }
     })
   ]
-  const odd = quorums.find(({ w }) => w !== 0 && w !== 2)
+  const odd = quorums.find(({ w }) => !suitsTwo(w))
   const harm = odd?.w === 1 ? 'acknowledged writes could be lost' : 'writes would get only two copies'
   return odd && `healToTwo does not apply, since ${odd.text}: ${harm}`
+}
+
+/** Whether writes with this quorum keep their promise on two hosts. @param w 0 for a majority */
+export function suitsTwo(w: number): boolean {
+  return w === 0 || w === 2
 }
 
 /**

@@ -16,7 +16,10 @@ export interface DiskOutlook {
   readonly peakBytes: number
   /** Growth once those copies are deleted; negative if the host ends with less. */
   readonly netBytes: number
-  /** Set for the successor of a dead host: until it has its data, no other host can join. */
+  /**
+   * Set for the successor of a dead host: until it has its data, no other host can join. Also set for a newcomer that brings back
+   * a copy of each key, after a removal has left fewer hosts than replicas.
+   */
   readonly isNeeded?: boolean
 }
 
@@ -39,12 +42,15 @@ export function outlookOf(
   const running = ringMembers(members).filter(member => member.state !== 'down' && diskOf(member) !== undefined)
   const replicaBytes = replicaBytesOf(running, before)
   const strayBytes = strayBytesOf(members)
+  const restoresCopies =
+    before.size < after.size && after.size <= options.replicas && members.some(({ state }) => state === 'removed')
   return [...new Set([...before.keys(), ...gained.keys()])].sort().flatMap(host => {
     const member = members.filter(({ name, state }) => name === host && !isGone(state)).sort(byIncarnation)[0]
     const disk = member && diskOf(member)
     if (member === undefined || disk === undefined) return []
     const bytesOf = (replicas: number): number => Math.round(replicas * replicaBytes - (strayBytes.get(member.uid) ?? 0))
-    const isNeeded = turns.flat().some(change => change.kind === 'replace' && change.isDead && change.uid === member.uid)
+    const isSuccessor = turns.flat().some(change => change.kind === 'replace' && change.isDead && change.uid === member.uid)
+    const isNeeded = isSuccessor || (restoresCopies && !before.has(host))
     const net = (after.get(host) ?? 0) - (before.get(host) ?? 0)
     return { host, disk, peakBytes: Math.max(0, bytesOf(gained.get(host) ?? 0)), netBytes: bytesOf(net), isNeeded }
   })

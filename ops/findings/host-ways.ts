@@ -69,15 +69,26 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
   const newcomers = newcomersIn(cluster, dc)
   const joining = newcomers.find(({ waiting }) => waiting !== true)
   if (joining !== undefined) return `wait until ${joining.name} has joined`
-  const [spare] = newcomers
+  const spare = newcomers.find(({ name }) => !isHeld(cluster, name))
   if (spare !== undefined)
     return [way(`let ${spare.name} join${planCaveat(cluster)}`, `carillon join ${spare.name}`, 'carillon commit --wait')]
   const isOneZone = cluster.hosts.every(host => host.zone === zone)
   const name = freeName(cluster, without.at(-1) ?? 'host', 0, without)
+  const [held] = newcomers
   return [
-    way(`start ${listed(without)} again: it sets its old data aside, and joins by itself`),
+    way(
+      held === undefined
+        ? `start ${listed(without)} again: it sets its old data aside, and joins by itself`
+        : `remove what holds the join of ${held.name} back, as carillon doctor describes`
+    ),
     way(`or start a third host ${onNewMachine}`, hostCommand(cluster, name, isOneZone ? zone : 'ZONE', dc))
   ]
+}
+
+/** Whether a newcomer is held back, and does not wait on purpose. */
+export function isHeld({ health }: ClusterOutline, name: string): boolean {
+  const reasons = health?.reasons ?? []
+  return reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
 }
 
 function newcomersIn({ hosts }: ClusterOutline, dc: string): HostOutline[] {

@@ -4,13 +4,12 @@ import type { ClusterShown, HostShown } from '../cluster/cluster.ts'
 import { awayNames } from '../cluster/host-states.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
+import { isHeld } from './host-ways.ts'
 
 /** What waits for an operator, but leaves the health of the cluster as it is. */
 export function outlookFindings(cluster: ClusterShown): Finding[] {
   const { hosts, healing } = cluster
-  const isHeld = (name: string): boolean =>
-    cluster.health.reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
-  const spares = hosts.filter(({ name, state, waiting }) => state === 'joining' && waiting === true && !isHeld(name))
+  const spares = hosts.filter(({ name, state, waiting }) => state === 'joining' && waiting === true && !isHeld(cluster, name))
   return [
     ...(healing?.state === 'blocked'
       ? found('healing_blocked', { what: 'the cluster cannot heal itself', why: healing.detail, away: awayNames(hosts) })

@@ -66,10 +66,11 @@ export class SizedDisk {
 
   /** A disk without a size is reported like one that cannot be measured. */
   get facts(): DiskFacts {
-    const { bytes, freeBytes } = this.#disk
+    const { bytes, freeBytes, setAsideBytes } = this.#disk
     if (!Number.isFinite(bytes)) return { bytes: 0, used_bytes: 0, full_in_seconds: null, ...this.data }
     const refusal = this.#room.fullShare > 0 && ({ refuses_writes: true } as const)
-    return { bytes, used_bytes: bytes - freeBytes, full_in_seconds: null, ...this.data, ...refusal }
+    const setAside = setAsideBytes > 0 && { set_aside_bytes: setAsideBytes }
+    return { bytes, used_bytes: bytes - freeBytes, full_in_seconds: null, ...this.data, ...refusal, ...setAside }
   }
 }
 

@@ -40,6 +40,8 @@ export class VirtualDisk {
   bytes = Number.POSITIVE_INFINITY
   /** Bytes that other files take. */
   otherBytes = 0
+  /** The part of those that is reported as data from before a healing. */
+  setAsideBytes = 0
   /** Called after each write. */
   onWritten: (() => void) | undefined
   /** Simulates a full disk, whatever its size: writes and erasures fail, reads work. */

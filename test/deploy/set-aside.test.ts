@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path'
 import t from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
-import { setAsideIfHealed, watchSetAside } from '../../deploy/disk/set-aside.ts'
+import { setAsideFacts, setAsideIfHealed, watchSetAside } from '../../deploy/disk/set-aside.ts'
 import { startHost } from '../../deploy/host.ts'
 import { ReturningHost } from '../../deploy/returning-host.ts'
 import type { RunningHost } from '../../deploy/running-host.ts'
@@ -58,6 +58,7 @@ t.test('set-aside: a host is healed away twice → one copy stays, until it take
   const giveWay = watchSetAside(data, silentLog)
   await giveWay(2)
   t.same(readdirSync(join(data, 'set-aside')), ['8'])
+  t.same(setAsideFacts(data), { set_aside_bytes: 2 })
   await giveWay(1)
   t.same(readdirSync(join(data, 'set-aside')), [])
 })
@@ -77,6 +78,7 @@ t.test("set-aside: the folder has an operator's files → neither the next heali
   live(data, 7, healed)
   await setAsideIfHealed(data, silentLog)
   renameSync(join(folder, '7'), join(folder, '7.keep'))
+  t.same(setAsideFacts(data), {}, 'they do not count as room')
   mkdirSync(join(folder, '2031'))
   writeFileSync(join(folder, 'carts.ndjson'), '{}')
   live(data, 8, healed)

@@ -126,7 +126,7 @@ t.test('bar: a host is removed or being removed → barred, until it uses the sa
 const version = versionWithRange('0')
 /** A host with `healToTwo`. The absent one had 600 bytes. */
 function willing(dataBytes: number, roomBytes: number, writeQuorum = 0): Row {
-  return { version, healing: { afterMs: 100, disk: { dataBytes, roomBytes }, toTwo: { writeQuorum } } }
+  return { version, healing: { afterMs: 100, disk: { dataBytes, roomBytes }, toTwo: true, writeQuorum } }
 }
 const absent = { ...willing(600, 1_000), ...down }
 const filling = willing(1_101, 500)

@@ -60,7 +60,8 @@ const member = fc.record(
     healing: fc.record(
       {
         afterMs: fc.nat(),
-        toTwo: fc.record({ writeQuorum: fc.nat(7) }),
+        toTwo: fc.constant(true),
+        writeQuorum: fc.nat(7),
         postponement: fc.record({ id: fc.nat(), ms: fc.nat() }),
         disk: fc.oneof(
           fc.record({ dataBytes: fc.maxSafeNat(), roomBytes: fc.maxSafeNat() }),
