@@ -203,6 +203,18 @@ export function unsettledIn(records: readonly Siblings[]): number[] {
   })
 }
 
+/**
+ * Whether `floor` would lift an owner's own over one of the limits of `unsettledIn`. A new floor includes those of all owners, so it
+ * can do that to a disk that was rolled back. That owner's old values would then count as lost by the others: see `admitted`.
+ */
+export function liftsOverUnsettled(floor: Floor, own: Floor, unsettled: readonly number[]): boolean {
+  for (let at = 0; at < unsettled.length; at += 2) {
+    const [vnode, counter] = [unsettled[at]!, unsettled[at + 1]! + 1]
+    if (covers(floor, vnode, counter) && !covers(own, vnode, counter)) return true
+  }
+  return false
+}
+
 function coversAll(floor: Floor, dots: readonly number[]): boolean {
   for (let at = 0; at < dots.length; at += 2) if (!covers(floor, dots[at]!, dots[at + 1]!)) return false
   return true

@@ -5,6 +5,7 @@ import {
   admitted,
   isPurgeable,
   keptBeside,
+  liftsOverUnsettled,
   provenFloor,
   stripped,
   unsettledIn,
@@ -201,6 +202,14 @@ t.test('floor: owners differ in a key → the floor refuses nothing that is curr
   t.same(unsettledIn([old, next]), [5, 3], 'an overwritten value does not hold the floor down, however old it is')
   t.same(unsettledIn([next, next]), [])
   t.end()
+})
+
+t.test('floor: a disk was rolled back to a value that the others have purged → their floor is not given to it', async t => {
+  const [floor, none] = [[3, 6], siblings([], [])]
+  const unsettled = unsettledIn([none, none, siblings([version(3, 2)], [3, 2])])
+  t.ok(liftsOverUnsettled(floor, [3, 1], unsettled))
+  t.notOk(liftsOverUnsettled(floor, [3, 2], unsettled), 'an owner whose floor covers its value is right to hold it')
+  t.notOk(liftsOverUnsettled(floor, [3, 1], unsettledIn([none, siblings([version(3, 7)], [3, 7])])), 'a write in flight')
 })
 
 t.test(

@@ -34,6 +34,10 @@ t.test('dense runs: a fixed sample → no violations, and all but the rarest bra
   )
 })
 
+t.test('I12: all keys that a rolled-back disk has wrong are repaired during a round → its purged value stays away', async t => {
+  t.strictSame(runDenseSeed({ seed: 30_271_394, kind: 'last-write-wins' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

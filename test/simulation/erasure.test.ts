@@ -153,6 +153,21 @@ t.test('erasure: a host misses the renewal of sets → their older elements stay
   calm(t, cluster)
 })
 
+t.test('I12: a removal without an id finds its set expired → no element is left that a late touch could renew', async t => {
+  const { cluster, client } = servingCluster({ seed: 4, hosts: 3, partitions })
+  client.setBucket('sets', { type: 'set' })
+  const [key, missing] = [keyOfText('sets', 'k'), keyOfText('sets', 'missing')]
+  const apply = (at: Key, text: string) =>
+    client.put('h1', at, text, undefined, all, { ttlSeconds: 1, contentType: mutationType })
+  apply(key, '{"add":["a"]}')
+  wait(cluster, 1_100)
+  for (const each of [key, missing]) apply(each, '{"remove":["a"]}')
+  t.strictSame(
+    recordsIn(cluster).map(record => decodeSiblingsOrEmpty(record).versions.map(({ tombstone }) => tombstone)),
+    [[true], [true], [true]]
+  )
+})
+
 t.test('erasure: a host is away while a value replaces another and expires → neither comes back', async t => {
   const { cluster, client } = servingCluster({ seed: 5, hosts: 3, ...quick })
   const key = keyOfText('b', 'k')

@@ -133,7 +133,9 @@ export function changeValue(
   readFirst(state, routed, context, found => {
     const { known, exists, isBlind, strength: read } = found
     // A removal that finds nothing still has its id remembered, unless it is refused.
-    if (!exists && isRemoval(mutation) && (mutation.id === undefined || isBlind))
+    // One that finds an expired value is written too, since a concurrent touch may still renew that.
+    const leavesNothing = () => mutation.id === undefined && (mode === 'touch' || !hasValue(known, 0))
+    if (!exists && isRemoval(mutation) && (isBlind || leavesNothing()))
       return answerUnchanged(state, routed, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
     const update = {
       mutation,

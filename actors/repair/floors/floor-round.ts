@@ -1,6 +1,6 @@
 import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
-import { type FloorWitness, provenFloor, unsettledIn } from '../../../model/deletes/floor.ts'
+import { type FloorWitness, liftsOverUnsettled, provenFloor, unsettledIn } from '../../../model/deletes/floor.ts'
 import type { Obstacle } from '../../../model/deletes/hold.ts'
 import type { Key } from '../../../model/key.ts'
 import { MerkleTree } from '../../../model/repair/merkle-tree.ts'
@@ -139,6 +139,7 @@ export class FloorRound {
     )
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
     const floor = provenFloor(witnesses, [...minting, ...unsettled])
+    if (prepared.some(kept => liftsOverUnsettled(floor, kept.floor, unsettled))) this.#task.stop(differ)
     yield* this.#raise(floor, prepared)
     this.#purged = yield* this.#sweep(floor)
   }
