@@ -1,3 +1,4 @@
+// test: gate
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { Site } from '../../simulation/operator/site.ts'

@@ -1,3 +1,4 @@
+// test: gate
 import t from 'tap'
 import { type HealingFacts, judgeHealing } from '../../model/moves/healing.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'

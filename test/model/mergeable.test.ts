@@ -1,3 +1,4 @@
+// test: gate
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { applied, logOfDeleted } from '../../model/mergeable/apply.ts'

@@ -1,4 +1,3 @@
-// test: quick
 import t from 'tap'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'

@@ -1,4 +1,3 @@
-// test: quick
 import t from 'tap'
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'

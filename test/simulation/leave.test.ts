@@ -1,4 +1,3 @@
-// test: quick
 import t from 'tap'
 import { ringOf } from '../../model/ring/ring.ts'
 import { hintsOnDisk } from '../../simulation/checks/hint-check.ts'

@@ -1,4 +1,3 @@
-// test: quick
 import t, { type Test } from 'tap'
 import { hostOf } from '../../bus/bus.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'

@@ -1,3 +1,4 @@
+// test: gate
 import t from 'tap'
 import { positionsOf } from '../../../actors/feed/feed-protocol.ts'
 import { FeedQueue } from '../../../actors/feed/feed-queue.ts'
