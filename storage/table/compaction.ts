@@ -219,6 +219,8 @@ export class Compaction {
 
   async #copyAll(): Promise<void> {
     this.#enter('copying')
+    // Writes that began before the watch were not noted, so they have to be committed before the first read.
+    await this.#holdingWriter(async () => this.#takeChanged())
     for (let caughtUpMs = performance.now(), rounds = 0; await this.#round(); await this.#options.reached?.('round')) {
       if (++rounds % flushRounds === 0) await this.#copy.flush()
       const isDue = performance.now() - caughtUpMs >= (this.#options.catchUpMs ?? catchUpMs)

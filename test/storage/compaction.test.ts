@@ -1,4 +1,5 @@
 // test: gate
+import { EventEmitter, once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
@@ -8,6 +9,7 @@ import { segmentFile } from '../../storage/log/log-segment.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForReading, tableDirectory, rootFile } from '../../storage/table/table.ts'
+import { WrittenFile } from '../../storage/table/written-table.ts'
 import { unlessMounting } from '../abilities.ts'
 import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
@@ -77,6 +79,33 @@ t.test('compaction: 9 of 10 records are erased → the file shrinks, keeps its p
   t.ok((await entries()) === entriesBefore)
   t.equal(statSync(rootFile(storage.directory).data).mode & 0o777, 0o600)
   t.same(storage.files(), ['data.mdb', 'lock.mdb'])
+})
+
+t.test('I1: a compaction begins while writes wait for their commit → the new file has them', async t => {
+  const storage = await openStorage(t)
+  const files = new Set<WrittenFile>()
+  const changed = t.capture(WrittenFile.prototype, 'changed', function (this: WrittenFile) {
+    files.add(this)
+  })
+  await storage.change(numbers(50), Buffer.alloc(300, 1))
+  changed.restore()
+  const { table } = [...files][0]!
+  const put = table.put.bind(table)
+  const [passed, slowCommit] = [new EventEmitter(), new EventEmitter()]
+  const committing = once(slowCommit, 'go')
+  table.put = ((key: string, value: Buffer) => (passed.emit('put'), committing.then(() => put(key, value)))) as typeof put
+  const [isPassed, overwritten] = [once(passed, 'put'), storage.change(numbers(50), Buffer.alloc(300, 2))]
+  await isPassed
+  // The commit comes once the compaction queues behind it, whether or not that has read anything yet.
+  const queued = storage.writer.figures().queued
+  const compaction = storage.compact({ tellStores: () => Promise.resolve() })
+  while (storage.writer.figures().queued <= queued) await new Promise(resolve => setTimeout(resolve, 2))
+  slowCommit.emit('go')
+  await Promise.all([compaction.done, overwritten])
+  const copy = openTableForReading(storage.directory)
+  const values = [...copy.getRange({ start: '\0' })].map(({ value }) => Buffer.from(value))
+  await copy.close()
+  t.equal(values.filter(value => value.includes(Buffer.alloc(300, 2))).length, 50)
 })
 
 t.test('compaction: records change between all rounds, three times in a row → the store reads the latest of each', async t => {
