@@ -93,7 +93,7 @@ t.test('I1: a compaction begins while writes wait for their commit → the new f
   const put = table.put.bind(table)
   const [passed, slowCommit] = [new EventEmitter(), new EventEmitter()]
   const committing = once(slowCommit, 'go')
-  table.put = ((key: string, value: Buffer) => (passed.emit('put'), committing.then(() => put(key, value)))) as typeof put
+  table.put = (key: string, value: Buffer) => (passed.emit('put'), committing.then(() => put(key, value)))
   const [isPassed, overwritten] = [once(passed, 'put'), storage.change(numbers(50), Buffer.alloc(300, 2))]
   await isPassed
   // The commit comes once the compaction queues behind it, whether or not that has read anything yet.
