@@ -91,6 +91,13 @@ export class Quorum {
     return this.verdict
   }
 
+  /** A replica acknowledged a copy that is counted already: a late primary after its fallback, or the reverse. */
+  repeated(primary: boolean): Verdict {
+    this.#settle(primary)
+    if (primary) this.#primaries++
+    return this.verdict
+  }
+
   /** @param primary whether the replica that failed is in the preference list */
   failed(primary = true): Verdict {
     this.#settle(primary)

@@ -37,6 +37,8 @@ export interface SlotTerms {
   readonly durableNeeded: number
   /** Whether answers of stand-ins count. */
   readonly isSloppy: boolean
+  /** Whether stand-ins keep hints. A hint is erased once its owner has it, so an owner and its stand-ins count as one copy. */
+  readonly leavesHints?: boolean
   readonly startedMs: number
   readonly trace?: RequestTrace | undefined
 }
@@ -70,6 +72,7 @@ export class ReplicaSlots {
   readonly operation: number
   readonly trace: RequestTrace | undefined
   readonly #isSloppy: boolean
+  readonly #leavesHints: boolean
   /**
    * Two small integers for each slot, so that noting the times allocates nothing. The first is its state and when that began:
    * ticks × 4 + state. The second is when its replica was asked: ticks × 2, plus 1 for a hedge.
@@ -88,6 +91,7 @@ export class ReplicaSlots {
     this.operation = terms.id
     this.trace = terms.trace
     this.#isSloppy = isSloppy
+    this.#leavesHints = terms.leavesHints === true
     this.present = new Quorum({ n: set.present, needed, primariesNeeded, durableNeeded, asked: set.present })
     this.#groups = groups.length === 0 ? none : groups.map(countedGroupOf)
     this.#marks = new Array<number>(2 * set.replicas.length).fill(idle)
@@ -166,11 +170,12 @@ export class ReplicaSlots {
   }
 
   answered(slot: number, isDurable: boolean, nowMs = this.startedMs): void {
+    const step = this.#isCopyCounted(slot, this.count) ? 'repeated' : 'acknowledged'
     this.#enter(slot, answered, nowMs)
     if (!this.#counts(slot)) return
     const owner = this.ownerOf(slot)
-    if (owner.isPresent) this.present.acknowledged(this.isOwner(slot), isDurable)
-    for (const { quorum } of this.#groupsOf(slot)) quorum.acknowledged(this.isOwner(slot), isDurable)
+    if (owner.isPresent) this.present[step](this.isOwner(slot), isDurable)
+    for (const { quorum } of this.#groupsOf(slot)) quorum[step](this.isOwner(slot), isDurable)
   }
 
   /** @param why the reason, for operators who investigate a slow request */
@@ -218,7 +223,7 @@ export class ReplicaSlots {
   counted(): Replica[] {
     const replicas: Replica[] = []
     for (let slot = 0; slot < this.count; slot++)
-      if (this.#stateOf(slot) === answered && this.#counts(slot)) replicas.push(this.replicaAt(slot)!)
+      if (this.#isCounted(slot) && !this.#isCopyCounted(slot, slot)) replicas.push(this.replicaAt(slot)!)
     return replicas
   }
 
@@ -278,6 +283,18 @@ export class ReplicaSlots {
 
   #counts(slot: number): boolean {
     return this.#isSloppy || this.isOwner(slot)
+  }
+
+  #isCounted(slot: number): boolean {
+    return this.#stateOf(slot) === answered && this.#counts(slot)
+  }
+
+  /** Whether a slot before `end` counts already for the copy that the owner of `slot` will hold. */
+  #isCopyCounted(slot: number, end: number): boolean {
+    if (this.#standIns === none || !this.#leavesHints) return false
+    for (let other = 0; other < end; other++)
+      if (this.#isCounted(other) && this.ownerSlotOf(other) === this.ownerSlotOf(slot)) return true
+    return false
   }
 }
 

@@ -56,7 +56,18 @@ export function slotsOf(
   const isSloppy = request.options.sloppy !== false
   const groups = groupNeedsOf(request, route, step)
   const { needed, primaries: primariesNeeded, durable: durableNeeded } = needs
-  return new ReplicaSlots(route.set, { id, needed, groups, primariesNeeded, durableNeeded, isSloppy, startedMs, trace })
+  const leavesHints = step === 'write'
+  return new ReplicaSlots(route.set, {
+    id,
+    needed,
+    groups,
+    primariesNeeded,
+    durableNeeded,
+    isSloppy,
+    leavesHints,
+    startedMs,
+    trace
+  })
 }
 
 /**

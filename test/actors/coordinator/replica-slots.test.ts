@@ -54,6 +54,27 @@ t.test('replica slots: N=3 W=2, two owners fail → unmet, until a fallback stan
   )
 })
 
+t.test('replica slots: W=2, a late owner and two hints for it answer in any order → they count as one copy', async t => {
+  for (const order of [
+    [1, 3, 4],
+    [3, 1, 4],
+    [4, 3, 1]
+  ]) {
+    const slots = new ReplicaSlots(setOf(owners, ['d', 'e']), { ...usual, leavesHints: true })
+    for (const slot of [0, 1, 2, slots.standIn(1), slots.standIn(1)]) slots.asked(slot)
+    for (const slot of order) slots.answered(slot, true)
+    t.same([slots.verdict, slots.counted().map(({ host }) => host.name)], ['waiting', ['b']])
+    slots.answered(0, true)
+    t.same([slots.verdict, slots.isStrict, slots.counted().length], ['met', true, 2])
+  }
+})
+
+t.test('replica slots: R=2, a late owner and its stand-in answer → both count, since each has read a record', async t => {
+  const slots = new ReplicaSlots(setOf(owners, ['d']), usual)
+  for (const slot of [slots.standIn(1), 1]) slots.answered(slot, true)
+  t.equal(slots.verdict, 'met')
+})
+
 t.test('replica slots: strict quorum, a fallback answers → it does not count', async t => {
   const slots = new ReplicaSlots(setOf(owners, ['d']), { ...usual, isSloppy: false })
   slots.failed(0)
