@@ -192,7 +192,7 @@ export const capacityConstants = Object.freeze({
     1e6,
     '',
     'pairs that a partition should hold at most',
-    'chosen: a scan takes seconds, by docs/internals/storage.md, Measured'
+    'chosen: a scan takes seconds, by bench/storage.ts'
   ),
   threadPartitionsMax: constant(
     1_024,
