@@ -24,7 +24,7 @@ curl http://HOST:PORT/api/v1/explain/users/alice
   - \`data\` needs an operator with a grant for every bucket.
   - \`group\` needs an operator with a grant for the keys that the group follows.
 - **!** marks a change. After a timeout, check whether it was carried out before you repeat it. **=** marks a change that may be
-  repeated. All changes but \`clear\` are audited.
+  repeated. All changes but \`clear\` and \`restore-piece\` are audited.
 - **Long lists**: a reply over NATS holds almost 1 MiB, and a larger one is refused as \`too_large\`.
   - \`buckets\`, \`groups\`, \`users\` and \`moves\` return one page if you pass an empty \`cursor\`. Pass each reply's \`cursor\` on until it
     is null. Without a cursor they return the whole list; commands and \`store.admin\` then join the pages if they have to.

@@ -36,7 +36,7 @@ A host reads its settings from four places. Later ones override earlier ones:
 3. the environment, \`CARILLON_*\`
 4. the flags of \`carillon host\`
 
-A program that embeds a host passes its settings to \`startHost\`, under the names of the flags in camel case. Nothing else is read. [start-host.md](start-host.md) has the details.
+A program that embeds a host passes its settings to \`startHost\`, under the names of the flags in camel case. It reads no file, and no \`CARILLON_*\` variable but \`CARILLON_NATS_SERVER\`. [start-host.md](start-host.md) has the details.
 
 \`carillon config print\` shows every value and its source (\`--json\` for programs; secrets are masked).
 \`carillon config check\` checks whether a host accepts the configuration: exit status 0, or 1 with one sentence for each problem. If it finds none, it says which file it has read, if any. Like a starting host, it warns of a size or time that is so small that it was probably meant in another unit.

@@ -69,7 +69,7 @@ export const machineRows = {
   free_in_files: checkRow<{ host: string }>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'files do not shrink when keys are deleted',
+    cause: 'deleted keys leave free space in the files until a compaction',
     remedy: ({ host }) => `run carillon compact --host ${host}, unless new data will fill them`
   }),
   table_undivided: checkRow<{ host: string }>({
