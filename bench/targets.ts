@@ -6,11 +6,11 @@ import type { Row } from './question.ts'
 import { type Answer, answerOf } from './targets/answer.ts'
 
 /*
- * `node build/bench/targets.js [--quick] [--json] [--only growth,cost] [--pairs 1000000] [--seconds 3] [--rounds 3]`
+ * `node build/bench/targets.js [--quick] [--json] [--only growth,idle] [--pairs 1000000] [--seconds 3] [--rounds 3]`
  * Checks all targets that `carillon bench --peers` does not check. Questions run one after the other, each in its own process,
  * and share stored pairs of the same size. Prints a Markdown table. Exits with 1 if a target could not be measured.
  */
-const questions = ['runtime', 'idle', 'growth', 'cost', 'repair', 'much-data']
+const questions = ['runtime', 'idle', 'growth', 'repair', 'much-data']
 const forwardedFlags = ['--pairs', '--seconds', '--rounds']
 
 const args = process.argv.slice(2)

@@ -42,6 +42,10 @@ export interface DoorTerms {
   readonly writes: object | undefined
   /** Undefined if puts replace values without a context. */
   readonly contexts: Contexts | undefined
+  /** Whether each write is a set, which replaces whatever the key holds. */
+  readonly isSet?: boolean
+  /** Of the values. Default: bytes. */
+  readonly contentType?: string | undefined
 }
 
 export type OpenDoor = Required<Pick<TargetMode, 'get' | 'put'>> & { close(): Promise<void> | void }
@@ -60,7 +64,7 @@ export async function openDoor(door: Exclude<Door, 'client'>, terms: DoorTerms):
 }
 
 async function openNats(terms: DoorTerms, isAtThread: boolean): Promise<OpenDoor> {
-  const { login, host, bucket } = terms
+  const { login, host, bucket, isSet = false, contentType } = terms
   const user = userOf(login.user, login.password)
   const options = { ...login, inboxPrefix: inboxPrefixOf(login) }
   let requester = await NatsRequester.connect(options)
@@ -72,15 +76,18 @@ async function openNats(terms: DoorTerms, isAtThread: boolean): Promise<OpenDoor
     requester = await NatsRequester.connect({ ...options, servers: [url] })
   }
   const base = `${login.cluster}.kv.${user === undefined ? '' : `${userToken(user)}.`}`
-  const [getAt, putAt] = [`${base}get.${bucket}.`, `${base}put.${bucket}.`]
+  const [getAt, putAt] = [`${base}get.${bucket}.`, `${base}${isSet ? 'set' : 'put'}.${bucket}.`]
+  const type = contentType === undefined ? '' : `Content-Type: ${contentType}\r\n`
   const send: Send = (key, value, headers) =>
-    requester.request((value === undefined ? getAt : putAt) + key, value ?? noPayload, headers)
+    value === undefined
+      ? requester.request(getAt + key, noPayload, headers)
+      : requester.request(putAt + key, value, headers + type)
   const statusOf = ({ head }: Reply): number => Number(/^Nats-Service-Error-Code: *(\d+)/m.exec(head)?.[1] ?? 200)
   return { ...operationsOf(send, statusOf, terms), close: () => requester.close() }
 }
 
 async function openHttp(terms: DoorTerms): Promise<OpenDoor> {
-  const { login, host, bucket } = terms
+  const { login, host, bucket, isSet = false, contentType = 'application/octet-stream' } = terms
   if (!/:[1-9]\d*$/.test(host.http)) throw new Error(`the ring has no HTTP port of ${host.name}, since its http.port is 0`)
   const requester = new HttpRequester(
     host.http,
@@ -89,10 +96,11 @@ async function openHttp(terms: DoorTerms): Promise<OpenDoor> {
   )
   await requester.request('GET', '/healthz')
   const path = `/api/v1/buckets/${bucket}/keys/`
+  const query = isSet ? '?replace=true' : ''
   const send: Send = (key, value, headers) =>
     value === undefined
       ? requester.request('GET', path + key, undefined, headers)
-      : requester.request('PUT', path + key, textOf(value), `${headers}Content-Type: application/octet-stream\r\n`)
+      : requester.request('PUT', path + key + query, textOf(value), `${headers}Content-Type: ${contentType}\r\n`)
   return { ...operationsOf(send, ({ head }) => Number(head.slice(9, 12)), terms), close: () => requester.close() }
 }
 

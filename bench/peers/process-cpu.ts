@@ -32,8 +32,17 @@ export function statOf(text: string): ProcessStat | undefined {
 
 /** @returns undefined if the process does not exist, or the system has no /proc */
 export function readStat(pid: number): ProcessStat | undefined {
+  return statIn(`/proc/${pid}`)
+}
+
+/** The threads of a process, each with its own id, name and CPU time. Before Node 24, threads have no names of their own. */
+export function threadStats(pid: number): ProcessStat[] {
+  return readdirSync(`/proc/${pid}/task`).flatMap(thread => statIn(`/proc/${pid}/task/${thread}`) ?? [])
+}
+
+function statIn(folder: string): ProcessStat | undefined {
   try {
-    return statOf(readFileSync(`/proc/${pid}/stat`, 'latin1'))
+    return statOf(readFileSync(`${folder}/stat`, 'latin1'))
   } catch {
     return undefined
   }

@@ -17,6 +17,12 @@ export interface LoadObserver {
 
 const latencyMicrosecondsMax = 120_000_000
 
+/** The name under which a failure is counted. */
+export function codeOf(error: unknown): string {
+  const code = (error as { code?: unknown } | null)?.code
+  return typeof code === 'string' || typeof code === 'number' ? String(code) : error instanceof Error ? error.name : 'unknown'
+}
+
 /** Counts the operations of one load, and their latencies. */
 export class Recorder implements LoadObserver {
   readonly latencies = build({
@@ -45,9 +51,7 @@ export class Recorder implements LoadObserver {
   }
 
   failed(error: unknown, atMs: number): void {
-    const code = (error as { code?: unknown } | null)?.code
-    const name =
-      typeof code === 'string' || typeof code === 'number' ? String(code) : error instanceof Error ? error.name : 'unknown'
+    const name = codeOf(error)
     this.errors.set(name, (this.errors.get(name) ?? 0) + 1)
     this.#observer?.failed(error, atMs)
   }

@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, constants, setPriority } from 'node:os'
 import { setTimeout as wait } from 'node:timers/promises'
-import { statOf } from '../peers/process-cpu.ts'
+import { threadStats } from '../peers/process-cpu.ts'
 import { cpuUs } from '../targets/processes.ts'
 import type { TargetSetting } from '../targets/setting.ts'
 import type { CallerOrder } from './caller-process.ts'
@@ -73,13 +73,10 @@ export class LoadedCluster {
   usage(): Totals {
     const { pids } = this.cluster.site
     const writesOf = (pid: number): number => Number(/^syscw: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))![1])
-    // Before Node 24, threads have no names.
-    const apiThreads = pids
-      .flatMap(pid => tasksOf(pid).map(task => statOf(readFileSync(`/proc/${pid}/task/${task}/stat`, 'latin1'))))
-      .filter(stat => stat?.command === 'api')
+    const apiThreads = pids.flatMap(threadStats).filter(({ command }) => command === 'api')
     return {
       cost_us: cpuUs(pids),
-      api_thread_us: apiThreads.reduce((sum, stat) => sum + stat!.cpuMicroseconds, 0),
+      api_thread_us: apiThreads.reduce((sum, stat) => sum + stat.cpuMicroseconds, 0),
       callers_us: cpuUs([this.#callers.pid!]),
       writes: pids.reduce((sum, pid) => sum + writesOf(pid), 0)
     }

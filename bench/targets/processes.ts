@@ -13,11 +13,11 @@ export function cpuUs(pids: readonly number[]): number {
 
 /**
  * Memory of processes in MB; undefined on systems that do not report it.
- * @param field `Pss` counts private pages, and a proportional part of shared ones. `Pss_Anon` leaves out pages backed by files,
- * so mostly heaps remain.
+ * @param field `Rss` counts all resident pages. `Pss` counts private ones, and a proportional part of shared ones. `Pss_Anon`
+ * leaves out pages backed by files, so mostly heaps remain.
  * @see proc(5), smaps_rollup
  */
-export function memoryMb(pids: readonly number[], field: 'Pss' | 'Pss_Anon'): number | undefined {
+export function memoryMb(pids: readonly number[], field: 'Rss' | 'Pss' | 'Pss_Anon'): number | undefined {
   try {
     const pattern = new RegExp(`^${field}:\\s+(\\d+) kB`, 'm')
     return pids.reduce(

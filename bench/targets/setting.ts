@@ -60,5 +60,5 @@ export async function askTargets(
 
 /** Prints progress to stderr. */
 export function say(line: string): void {
-  process.stderr.write(`targets: ${line}\n`)
+  process.stderr.write(`bench: ${line}\n`)
 }

@@ -8,7 +8,7 @@ import { until } from './waiting.ts'
 
 const settleMsMax = 60_000
 /** Hosts write a few bytes every few seconds, to check that their disk works. */
-const probesBytesMax = 8 * 1024
+export const probesBytesMax = 8 * 1024
 const upMsMax = 300_000
 const compareMsMax = 300_000
 /** Hosts count as idle if together they use less than this share of one core. Probes and open connections need some CPU. */
