@@ -75,13 +75,15 @@ const million: Table = {
   }
 }
 
+const besideNatsKv = ['three hosts', 'NATS KV', 'NATS KV, flushed']
+
 const threeReplicas: Table = {
   keys: 10_000,
   seconds: 0.5,
   rows: [
-    ['get', ['three hosts', 'NATS KV']],
-    ['set', ['three hosts', 'NATS KV']],
-    ['update', ['three hosts', 'NATS KV']],
+    ['get', besideNatsKv],
+    ['set', besideNatsKv],
+    ['update', besideNatsKv],
     ['update', ['three hosts, consistent', 'etcd']],
     ['lock and release', ['three hosts', 'etcd']],
     ['ten entries by prefix', ['three hosts', 'etcd']]
@@ -92,7 +94,8 @@ const threeReplicas: Table = {
     return {
       'three hosts': () => clusterCalls(cluster.servers, 'plain', atEnd),
       'three hosts, consistent': () => clusterCalls(cluster.servers, 'consistent', atEnd),
-      'NATS KV': () => natsKvCalls(atEnd),
+      'NATS KV': () => natsKvCalls('nats-kv', atEnd),
+      'NATS KV, flushed': () => natsKvCalls('nats-kv-flushed', atEnd),
       etcd: () => etcdCalls(atEnd)
     }
   }

@@ -9,6 +9,7 @@ import { Failures } from './failures.ts'
 import { type AtEnd, serveNatsKv, startInstalled } from './peer-clients.ts'
 import { median } from './peers/figures.ts'
 import { kvBucket } from './peers/nats-kv-target.ts'
+import type { NatsKvName } from './peers/peer-names.ts'
 import { keysOf, valuesOf } from './peers/workload.ts'
 import type { Bench } from './question.ts'
 import { cpuUs } from './targets/processes.ts'
@@ -59,8 +60,8 @@ async function carillon(store: Store, name: 'plain' | 'consistent'): Promise<Fol
   }
 }
 
-async function jetStream(atEnd: AtEnd): Promise<Followed> {
-  const server = await serveNatsKv(atEnd)
+async function jetStream(name: NatsKvName, atEnd: AtEnd): Promise<Followed> {
+  const server = await serveNatsKv(name, atEnd)
   const connection = await connectNats({ servers: `127.0.0.1:${server.port}` })
   atEnd(() => connection.close())
   const [stream, prefix] = [`KV_${kvBucket}`, `$KV.${kvBucket}.`]
@@ -169,7 +170,8 @@ await askTargets('How soon and how fast does a group get changes, and what does 
   const systems = await startInstalled(bench, {
     'plain bucket': () => carillon(store, 'plain'),
     'consistent bucket': () => carillon(store, 'consistent'),
-    JetStream: () => jetStream(atEnd)
+    JetStream: () => jetStream('nats-kv', atEnd),
+    'JetStream, flushed': () => jetStream('nats-kv-flushed', atEnd)
   })
   const columns = systems.map(system => ({ system, failures: new Failures() }))
   const medians = await mediansInTurns(columns, rounds, ({ system, failures }, round) => {

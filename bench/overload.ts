@@ -9,7 +9,7 @@ import { askTargets, say } from './targets/setting.ts'
 import { until } from './targets/waiting.ts'
 
 /*
- * `node build/bench/overload.js [--quick] [--clusters 3,6,kv3] [--seconds 5] [--rounds 3] [--warm-up 5] [--json]`
+ * `node build/bench/overload.js [--quick] [--clusters 3,6,kv3,kv3-flushed] [--seconds 5] [--rounds 3] [--warm-up 5] [--json]`
  * Each round measures the capacity of a cluster, and then sends multiples of it at a fixed rate. `served_percent` is the share of
  * the capacity that succeeds within a second. `offered` is the multiple that was really sent: it is lower if this process cannot
  * keep up, or reaches its limit of requests in flight.
@@ -31,7 +31,7 @@ interface Flood extends MixedFigures {
 
 await askTargets('How much does a cluster serve when it is offered more than its capacity?', async (bench, setting) => {
   const seconds = bench.option('seconds', setting.isQuick ? 0.5 : 5)
-  for (const shape of chosenShapes(setting.isQuick ? '3,kv3' : '3,6,kv3')) {
+  for (const shape of await chosenShapes(bench, setting.isQuick ? '3,kv3' : '3,6,kv3,kv3-flushed')) {
     const cluster = await startShape(shape, setting)
     // Each data thread compiles its own code.
     const compileSeconds = shape.system === 'Carillon' ? dataThreadsOf(shape) * bench.option('warm-up', 5) : 0

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { flagValue } from './flag-value.ts'
 import { etcdLeader, etcdProgram, etcdRecipe } from './peers/etcd.ts'
 import { createBucketAndFindLeader, natsKvRecipe, natsServerPath } from './peers/nats-kv.ts'
+import type { NatsKvName } from './peers/peer-names.ts'
 import { programPath, programVersion } from './peers/program.ts'
 import { redisCommand, redisProgram, withConnection } from './peers/redis.ts'
 import { type PeerRecipe, startPeer } from './peers/replicas.ts'
@@ -65,9 +66,9 @@ export function serveRedis(atEnd: AtEnd): Promise<PeerServer> {
 }
 
 /** Three nats-servers, each with a replica of `kvBucket`. */
-export async function serveNatsKv(atEnd: AtEnd): Promise<PeerServer> {
-  const path = await natsServerPath()
-  const recipe = natsKvRecipe(path, async (ports, running) => ports[await createBucketAndFindLeader(ports, running)]!)
+export async function serveNatsKv(name: NatsKvName, atEnd: AtEnd): Promise<PeerServer> {
+  const path = await natsServerPath(name)
+  const recipe = natsKvRecipe(name, path, async (ports, running) => ports[await createBucketAndFindLeader(ports, running)]!)
   return serve(path, atEnd, recipe)
 }
 

@@ -12,7 +12,12 @@ import { ask } from './question.ts'
  * Runs three replicas of each system on this machine, one system after the other. First eight clients change one value at the
  * same time. Then a replica is killed while eight clients write.
  */
-const systems: readonly StartSystem[] = [startCarillon, startEtcdSystem, startNatsKvSystem]
+const systems: readonly StartSystem[] = [
+  startCarillon,
+  startEtcdSystem,
+  () => startNatsKvSystem('nats-kv'),
+  () => startNatsKvSystem('nats-kv-flushed')
+]
 
 await ask(
   'What do writers notice when a replica dies, and what happens to concurrent writes, with a leader and without?',

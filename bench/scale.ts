@@ -9,8 +9,8 @@ import { failuresOf } from './targets/paced-load.ts'
 import { askTargets } from './targets/setting.ts'
 
 /*
- * `node build/bench/scale.js [--quick] [--plain] [--clusters 12,24,3x4,12/3,kv12] [--callers owners,client,nats,http,light-nats,
- * light-clients] [--seconds 0.25] [--rounds 4] [--warm-up 2] [--json]`
+ * `node build/bench/scale.js [--quick] [--plain] [--clusters 12,24,3x4,12/3,kv12,kv12-flushed] [--callers owners,client,nats,
+ * http,light-nats,light-clients] [--seconds 0.25] [--rounds 4] [--warm-up 2] [--json]`
  * Each cluster takes turns with three new hosts of the same system, so that both meet the machine in the same state. `cost` is the
  * ratio of their CPU for a request, with the same kind of caller. The other figures are for one request, and those that begin with
  * `three_` are of the three hosts. `--seconds` of a turn and `--warm-up` are for each data thread.
@@ -30,7 +30,7 @@ await askTargets('How much more does a request cost with more hosts or threads?'
   const rounds = bench.option('rounds', isQuick ? 1 : 4)
   const seconds = bench.option('seconds', isQuick ? 0.05 : 0.25)
   const warmUpSeconds = bench.option('warm-up', isQuick ? 0.05 : 2)
-  for (const shape of chosenShapes(isQuick ? '3x2,kv4' : '12,24,3x4,12/3,kv12')) {
+  for (const shape of await chosenShapes(bench, isQuick ? '3x2,kv4' : '12,24,3x4,12/3,kv12')) {
     const isCarillon = shape.system === 'Carillon'
     const larger = await LoadedCluster.start(shape, setting, isCarillon && !isPlain)
     const base = await LoadedCluster.start(

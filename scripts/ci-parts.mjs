@@ -68,9 +68,10 @@ const release = {
   },
   'soak-units': { about: 'the remaining long tests', ...forTests, tests: file => isSoak(file) && !isIn(file, 'cluster') },
   'current-nats': {
-    about: "the README's examples, the bus and a company's own NATS again, on a current nats-server",
+    about: "the README's examples, the bus, a company's own NATS and the flushing NATS KV again, on a current nats-server",
     ...onCurrentNats,
-    tests: file => isIn(file, 'bus') || /^test\/cluster\/(?:readme|own-nats|own-nats-tls)\.test/.test(file.name)
+    tests: file =>
+      isIn(file, 'bus') || /^test\/(?:cluster\/(?:readme|own-nats|own-nats-tls)|bench\/peers\/flushed-kv)\.test/.test(file.name)
   },
   'nats-outages': {
     about: "outages of a company's own NATS again, on a current nats-server",
@@ -96,6 +97,11 @@ const release = {
   'ring-changes-spread': ringChanges('spread'),
   'bare-root': { about: 'like bare-machine, with all of npm test', ...forHosts, commands: ['scripts/bare-machine.mjs --all'] },
   'bare-user': { about: 'the same as a user without root', ...forHosts, commands: ['scripts/bare-machine.mjs --all --user'] },
+  cost: {
+    about: 'reports the cost of a request beside a fixed baseline; fails if a request does, never for a figure',
+    programs: ['nats-server'],
+    commands: ['build/bench/request-cost.js']
+  },
   frameworks: { about: 'the package in all projects of test/frameworks', commands: ['scripts/frameworks.mjs'] },
   guest: {
     about: "the package under systemd, and the image's last stage, in an emulated machine",

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { createRequire, isBuiltin } from 'node:module'
 import { type AtEnd, peerClient, serveEtcd, serveNatsKv, serveRedis } from '../peer-clients.ts'
 import { kvBucket } from '../peers/nats-kv-target.ts'
+import type { NatsKvName } from '../peers/peer-names.ts'
 import { PeerMissing } from '../peers/target.ts'
 import { checkResult, lockSeconds, type Order, orderOf, revised, type System } from './calls.ts'
 
@@ -101,13 +102,13 @@ interface NatsKv {
   update(key: string, value: string, revision: number): Promise<number>
 }
 
-export async function natsKvCalls(atEnd: AtEnd): Promise<System> {
+export async function natsKvCalls(name: NatsKvName, atEnd: AtEnd): Promise<System> {
   const client = peerClient('@nats-io/kv')
   const { Kvm } = client.library as { Kvm: new (connection: object) => { create(name: string): Promise<NatsKv> } }
   const { connect } = peerClient('@nats-io/transport-node').library as {
     connect(options: object): Promise<{ close(): Promise<void> }>
   }
-  const { port, version } = await serveNatsKv(atEnd)
+  const { port, version } = await serveNatsKv(name, atEnd)
   const connection = await connect({ servers: `127.0.0.1:${port}` })
   atEnd(() => connection.close())
   // The bucket exists. `create` opens it, and finds out that it allows direct gets.

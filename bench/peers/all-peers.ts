@@ -8,6 +8,7 @@ import { startDynomite, startRedis } from './redis.ts'
 export const peers = Object.freeze({
   redis: startRedis,
   etcd: startEtcd,
-  'nats-kv': startNatsKv,
+  'nats-kv': setting => startNatsKv('nats-kv', setting),
+  'nats-kv-flushed': setting => startNatsKv('nats-kv-flushed', setting),
   dynomite: startDynomite
 } satisfies Record<PeerName, OpenTarget>)

@@ -1,4 +1,5 @@
 import type { NatsRequester } from './nats-requester.ts'
+import type { NatsKvName } from './peer-names.ts'
 import { OperationFailure, type Target, type TargetProcess } from './target.ts'
 
 export const kvBucket = 'bench'
@@ -8,6 +9,7 @@ const errorPrefix = Buffer.from('{"error"')
 const noPayload = new Uint8Array(0)
 
 export interface NatsKvOptions {
+  readonly name: NatsKvName
   readonly version: string
   processes(): readonly TargetProcess[]
   stop(): Promise<void>
@@ -75,14 +77,16 @@ export function kvOperations(requester: NatsRequester, bucket: string) {
 /** JetStream key-value: a majority acknowledges a put, one replica answers a get. */
 export function natsKvTarget(requester: NatsRequester, options: NatsKvOptions): Target {
   const { put, get } = kvOperations(requester, kvBucket)
+  const isFlushed = options.name === 'nats-kv-flushed'
+  const unsynced = isFlushed ? '' : 'acknowledges a put before any server has synced it to disk (by default every two minutes); '
   return {
-    name: 'nats-kv',
+    name: options.name,
     version: options.version,
-    less: 'acknowledges a put before any server has synced it to disk (by default every two minutes); a get asks one replica, which may be behind; one server orders all writes of a bucket; no versions, the last write wins',
+    less: `${unsynced}asks one replica for a get, which may be behind; one server orders all writes of a bucket; no versions, the last write wins`,
     modes: [
       {
         name: '',
-        promise: 'R3, file; put acknowledged by a majority before fsync, direct get of one replica',
+        promise: `R3, file; put acknowledged by a majority ${isFlushed ? 'after' : 'before'} fsync, direct get of one replica`,
         put,
         get
       }

@@ -2,38 +2,52 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NatsRequester } from './nats-requester.ts'
 import { createBucket, kvReplicas, natsKvTarget, streamState } from './nats-kv-target.ts'
-import { type OpenTarget, PeerMissing } from './target.ts'
+import type { NatsKvName } from './peer-names.ts'
+import { PeerMissing, type Target, type TargetSetting } from './target.ts'
 import { findNatsServer } from '../../bus/server/nats-binary.ts'
 import { programVersion } from './program.ts'
 import { type PeerRecipe, replicaFolders, startPeer, type RunningPeer } from './replicas.ts'
 
 /** Start three servers with JetStream in files, and connect to the leader of the bucket's stream. */
-export const startNatsKv: OpenTarget = async ({ signal }) => {
-  const path = await natsServerPath()
+export async function startNatsKv(name: NatsKvName, { signal }: TargetSetting): Promise<Target> {
+  const path = await natsServerPath(name)
   const version = await programVersion(path)
   return startPeer(
-    natsKvRecipe(path, async (ports, running) => {
+    natsKvRecipe(name, path, async (ports, running) => {
       const leader = await createBucketAndFindLeader(ports, running)
       const requester = await NatsRequester.connect({ servers: [urlOf(ports[leader]!)] })
-      return natsKvTarget(requester, { version, processes: () => running.processes(), stop: () => running.stop() })
+      return natsKvTarget(requester, { name, version, processes: () => running.processes(), stop: () => running.stop() })
     }),
     signal
   )
 }
 
-/** Path of the nats-server program, the same that this store's hosts use. @throws {PeerMissing} it is not installed */
-export async function natsServerPath(): Promise<string> {
+/**
+ * Path of the nats-server program, the same that this store's hosts use.
+ * @throws {PeerMissing} it is not installed, or is too old for this peer
+ */
+export async function natsServerPath(name: NatsKvName = 'nats-kv'): Promise<string> {
   const { CARILLON_NATS_SERVER: named, PATH: path } = process.env
   const found = await findNatsServer(named, path).catch((error: Error) => {
     throw new PeerMissing(error.message)
   })
+  // Older ones than 2.9 are not found at all.
+  if (name === 'nats-kv-flushed' && found.version.startsWith('2.9.'))
+    throw new PeerMissing(
+      `${found.path} is nats-server ${found.version}, but flushing each write needs 2.10 or later: set CARILLON_NATS_SERVER to the path of one`
+    )
   return found.path
 }
 
 /** @param open receives the ports: first those for clients, then those between servers */
-export function natsKvRecipe<T>(path: string, open: PeerRecipe<T>['open'], servers = kvReplicas): PeerRecipe<T> {
+export function natsKvRecipe<T>(
+  name: NatsKvName,
+  path: string,
+  open: PeerRecipe<T>['open'],
+  servers = kvReplicas
+): PeerRecipe<T> {
   return {
-    name: 'nats-kv',
+    name,
     ports: servers * 2,
     async commands(ports, folder) {
       const folders = await replicaFolders(folder, servers)
@@ -41,7 +55,7 @@ export function natsKvRecipe<T>(path: string, open: PeerRecipe<T>['open'], serve
       const files: string[] = []
       for (const [index, data] of folders.entries()) {
         const file = join(data, 'nats-server.conf')
-        await writeFile(file, configOf(index, ports[index]!, ports[servers + index]!, data, routes))
+        await writeFile(file, configOf(name, index, ports[index]!, ports[servers + index]!, data, routes))
         files.push(file)
       }
       return files.map(file => ({ path, args: ['-c', file] }))
@@ -72,11 +86,19 @@ export async function createBucketAndFindLeader(
   }
 }
 
-function configOf(index: number, port: number, routePort: number, data: string, routes: readonly string[]): string {
+function configOf(
+  name: NatsKvName,
+  index: number,
+  port: number,
+  routePort: number,
+  data: string,
+  routes: readonly string[]
+): string {
+  const flushes = name === 'nats-kv-flushed' ? ', sync_interval: always' : ''
   return `server_name: ${nameOf(index)}
 host: 127.0.0.1
 port: ${port}
-jetstream { store_dir: ${JSON.stringify(join(data, 'jetstream'))} }
+jetstream { store_dir: ${JSON.stringify(join(data, 'jetstream'))}${flushes} }
 cluster {
   name: bench
   host: 127.0.0.1

@@ -2,8 +2,11 @@ import { mkdirSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { flagValue } from '../flag-value.ts'
 import { createBucketAndFindLeader, natsKvRecipe, natsServerPath, urlOf } from '../peers/nats-kv.ts'
+import type { NatsKvName } from '../peers/peer-names.ts'
 import { programVersion } from '../peers/program.ts'
 import { type RunningPeer, startPeer } from '../peers/replicas.ts'
+import { PeerMissing } from '../peers/target.ts'
+import type { Bench } from '../question.ts'
 import { say, type TargetSetting } from '../targets/setting.ts'
 import { TargetCluster } from '../targets/target-cluster.ts'
 import { metricIn, type TargetHost } from '../targets/target-host.ts'
@@ -15,7 +18,7 @@ const [hostsMin, hostsMax, threadsMax] = [3, 24, 16]
 const keysPerThread = 6_000
 
 export interface Shape {
-  readonly system: 'Carillon' | 'NATS KV'
+  readonly system: 'Carillon' | 'NATS KV' | 'NATS KV, flushed'
   readonly hosts: number
   /** Data threads of each host; 1 for NATS KV. */
   readonly threads: number
@@ -38,14 +41,33 @@ export interface ShapedCluster extends Shape {
 
 /**
  * Reads `--clusters`: `6` is six hosts, `3x4` is three with four data threads each, `6/3` is six in separate clusters of three,
- * and `kv6` is six servers of NATS KV.
+ * `kv6` is six servers of NATS KV, and `kv6-flushed` six that flush each write. A peer that this machine lacks is left out, and
+ * its row says what it needs.
  */
-export function chosenShapes(fallback: string): Shape[] {
-  return (flagValue('--clusters') ?? fallback).split(',').map(word => {
+export async function chosenShapes(bench: Bench, fallback: string): Promise<Shape[]> {
+  const shapes: Shape[] = []
+  for (const shape of shapesOf(flagValue('--clusters') ?? fallback)) {
+    try {
+      if (shape.system !== 'Carillon') await natsServerPath(peerOf(shape))
+      shapes.push(shape)
+    } catch (error) {
+      if (!(error instanceof PeerMissing)) throw error
+      bench.row({ what: shape.system, skipped: error.message })
+    }
+  }
+  return shapes
+}
+
+function peerOf({ system }: Shape): NatsKvName {
+  return system === 'NATS KV' ? 'nats-kv' : 'nats-kv-flushed'
+}
+
+function shapesOf(words: string): Shape[] {
+  return words.split(',').map(word => {
     const [, servers, hosts = servers, each = hosts, threads = 1] =
-      /^(?:kv(\d+)|(\d+)(?:\/(\d+))?(?:x([1-9]\d*))?)$/.exec(word) ?? []
+      /^(?:kv(\d+)(?:-flushed)?|(\d+)(?:\/(\d+))?(?:x([1-9]\d*))?)$/.exec(word) ?? []
     const shape: Shape = {
-      system: servers === undefined ? 'Carillon' : 'NATS KV',
+      system: servers === undefined ? 'Carillon' : word.endsWith('-flushed') ? 'NATS KV, flushed' : 'NATS KV',
       hosts: Number(hosts),
       threads: Number(threads),
       clusters: Number(hosts) / Number(each)
@@ -53,7 +75,7 @@ export function chosenShapes(fallback: string): Shape[] {
     const isDivided = Number.isInteger(shape.clusters) && shape.clusters > 0 && Number(each) >= hostsMin
     if (isDivided && shape.hosts <= hostsMax && shape.threads <= threadsMax) return shape
     throw new RangeError(
-      `--clusters has "${word}": write 6, 3x4, 6/3 or kv6, with up to ${hostsMax} hosts in equal clusters of at least ${hostsMin}, and at most ${threadsMax} threads`
+      `--clusters has "${word}": write 6, 3x4, 6/3, kv6 or kv6-flushed, with up to ${hostsMax} hosts in equal clusters of at least ${hostsMin}, and at most ${threadsMax} threads`
     )
   })
 }
@@ -119,13 +141,13 @@ export function siteOf(hosts: readonly TargetHost[], threads = 1, clusters = 1):
 
 /** One server orders all writes of a bucket, so there are as many buckets as servers. */
 async function startKvServers(shape: Shape): Promise<ShapedCluster> {
-  const path = await natsServerPath()
+  const path = await natsServerPath(peerOf(shape))
   const buckets = Array.from({ length: shape.hosts }, (_, index) => `bench${index}`)
   const open = async (ports: readonly number[], running: RunningPeer): Promise<ShapedCluster> => {
     for (const bucket of buckets) await createBucketAndFindLeader(ports, running, bucket)
     return {
       ...shape,
-      name: `NATS KV ${await programVersion(path)}, ${shape.hosts} servers`,
+      name: `${shape.system} ${await programVersion(path)}, ${shape.hosts} servers`,
       site: {
         doors: ports.slice(0, shape.hosts).map(port => ({ nats: urlOf(port) })),
         threads: 1,
@@ -136,5 +158,5 @@ async function startKvServers(shape: Shape): Promise<ShapedCluster> {
       stop: () => running.stop()
     }
   }
-  return startPeer(natsKvRecipe(path, open, shape.hosts), undefined)
+  return startPeer(natsKvRecipe(peerOf(shape), path, open, shape.hosts), undefined)
 }

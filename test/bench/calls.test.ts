@@ -20,9 +20,15 @@ t.test('everyday: the order of another key, or too few entries → the call fail
 
 t.test('groups --quick → delays and rates of both buckets and JetStream, and the CPU of both puts', async t => {
   const { rows } = await answerOf('groups.js', ['--quick'])
+  const isTooOld = rows.some(({ skipped }) => String(skipped).includes('needs 2.10'))
   t.same(
     rows.filter(row => Number(row['p99_ms']) > 0 && Number(row['backlog_per_s']) > 0).map(({ what }) => what),
-    ['changes: plain bucket', 'changes: consistent bucket', 'changes: JetStream']
+    [
+      'changes: plain bucket',
+      'changes: consistent bucket',
+      'changes: JetStream',
+      ...(isTooOld ? [] : ['changes: JetStream, flushed'])
+    ]
   )
   t.equal(rows.filter(row => typeof row['cpu_us'] === 'number').length, 2)
 })

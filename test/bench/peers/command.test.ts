@@ -9,7 +9,7 @@ import { fits } from '../../patterns.ts'
 
 t.test('bench: invalid peers, options or files → an error before anything is started', async t => {
   const cases: [string[], number, RegExp][] = [
-    [['--peers', 'redis,mysql'], 2, /Expected redis, etcd, nats-kv, dynomite, each at most once/],
+    [['--peers', 'redis,mysql'], 2, /Expected redis, etcd, nats-kv, nats-kv-flushed, dynomite, each at most once/],
     [['--peers', 'redis,redis'], 2, /each at most once/],
     [['--peers', ''], 2, /Expected/],
     [['--door', 'nats,grpc'], 2, /Expected client, nats, thread, http, each at most once/],

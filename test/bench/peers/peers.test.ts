@@ -15,16 +15,19 @@ import { rejectsWith } from '../../patterns.ts'
 
 t.jobs = 3
 
-const programs: Readonly<Record<PeerName, readonly PeerProgram[]>> = {
+/** The flushing NATS KV has a test of its own. */
+type Tested = Exclude<PeerName, 'nats-kv-flushed'>
+
+const programs: Readonly<Record<Tested, readonly PeerProgram[]>> = {
   redis: [redisProgram],
   etcd: [etcdProgram],
   'nats-kv': [debianProgram('nats-server', 'nats-server')],
   dynomite: [dynomiteProgram, redisProgram]
 }
-const processesOf: Readonly<Record<PeerName, number>> = { redis: 3, etcd: 3, 'nats-kv': 3, dynomite: 6 }
+const processesOf: Readonly<Record<Tested, number>> = { redis: 3, etcd: 3, 'nats-kv': 3, dynomite: 6 }
 
 /** @returns the reason to skip the tests of a peer, which the result then shows; false if its programs are installed */
-function missing(name: PeerName): string | false {
+function missing(name: Tested): string | false {
   for (const program of programs[name]) {
     try {
       programPath(program)
@@ -36,7 +39,7 @@ function missing(name: PeerName): string | false {
   return false
 }
 
-for (const name of peerNames) {
+for (const name of peerNames.filter(each => each !== 'nats-kv-flushed')) {
   t.test(
     `${name}: starts three replicas, stores and reads in every mode, and leaves nothing behind`,
     { skip: missing(name) },
