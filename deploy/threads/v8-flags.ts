@@ -4,8 +4,8 @@ const tunedFlags = [
   // Lets each heap double between two major garbage collections. Under a light load, V8 would collect after every 8 MB, however
   // long that takes. With thousands of connections, each collection delays requests for a tenth of a second.
   '--heap-growing-percent=100',
-  // V8's own limit is 920. Compiling is then quick, so a host that has just started reaches its speed in seconds.
-  '--max-inlined-bytecode-size-cumulative=200',
+  // Few objects outlive a request, so waking other threads for a minor collection costs more than their help saves.
+  '--no-parallel-scavenge',
   // V8 would soon allocate the pairs of a scan in the old generation, where they keep their records until a major collection.
   '--no-allocation-site-pretenuring',
   // New buffers of four times this many MB start a minor collection. In Node 24, a major one would always come first. The young

@@ -6,7 +6,7 @@ import { tuneV8 } from '../../deploy/threads/v8-flags.ts'
 
 // The tag is a hash of V8's flags. It stays the same if V8 does not know a flag.
 t.test('flags of V8: Node was started with its own → they stay; without them → V8 accepts each', async t => {
-  const own = ['--heap-growing-percent=30', '--max_inlined_bytecode_size_cumulative=900', '--allocation-site-pretenuring']
+  const own = ['--heap-growing-percent=30', '--parallel_scavenge', '--allocation-site-pretenuring']
   if (Number.parseInt(process.versions.v8, 10) === 13) own.push('--scavenger-max-new-space-capacity-mb=16')
   let before = cachedDataVersionTag()
   tuneV8(own)
