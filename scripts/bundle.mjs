@@ -1,12 +1,13 @@
 // Bundles the modules of each host thread, since a host would spend most of its start finding and linking hundreds of files.
 // Bundles the console for browsers.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { commonJs, commonJsUrl } from './commonjs.mjs'
+import { inFunctionScope } from './function-scope.mjs'
 
 export const threads = ['host', 'data-thread', 'system-thread', 'api-thread', 'embedded-thread']
 const mapComment = /^\/\/# sourceMappingURL=.*$/m
@@ -85,7 +86,7 @@ export async function bundleThreads(out) {
   rmSync(outdir, { recursive: true, force: true })
   const programs = threads.filter(name => existsSync(join(out, 'deploy', `${name}.js`)))
   if (programs.length === 0) return
-  await build({
+  const { outputFiles } = await build({
     ...bundling,
     entryPoints: programs.map(name => join(out, 'deploy', `${name}.js`)),
     outdir,
@@ -94,8 +95,11 @@ export async function bundleThreads(out) {
     chunkNames: 'shared-[hash]',
     format: 'esm',
     banner: { js: banner },
-    plugins: [ownModules(outdir), importedGlobals, thirdParty]
+    plugins: [ownModules(outdir), importedGlobals, thirdParty],
+    write: false
   })
+  mkdirSync(outdir)
+  for (const { path, text } of outputFiles) writeFileSync(path, path.endsWith('.js') ? inFunctionScope(path, text) : text)
   for (const name of programs)
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
   // `carillon/testing` loads this on the program's own thread, where only `require` works with every loader.
