@@ -9,7 +9,7 @@ let isSettled = false
 let bytesBeforeLoad = 256 * 1024
 
 /** Above this many bytes, copying the input into WebAssembly pays off. */
-const wasmBytesMin = 96
+const wasmBytesMin = 256
 
 /**
  * Loads the WebAssembly version now. Without it hashes are the same, but slower for long inputs.
@@ -51,11 +51,16 @@ export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.l
   let at = start
   let hash: number
   if (length >= 16) {
-    at = end - (length & 15)
-    const a = lane((seed + prime1 + prime2) | 0, bytes, start, at)
-    const b = lane((seed + prime2) | 0, bytes, start + 4, at)
-    const c = lane(seed | 0, bytes, start + 8, at)
-    const d = lane((seed - prime1) | 0, bytes, start + 12, at)
+    let a = (seed + prime1 + prime2) | 0
+    let b = (seed + prime2) | 0
+    let c = seed | 0
+    let d = (seed - prime1) | 0
+    for (const last = end - 16; at <= last; at += 16) {
+      a = lane(a, bytes, at)
+      b = lane(b, bytes, at + 4)
+      c = lane(c, bytes, at + 8)
+      d = lane(d, bytes, at + 12)
+    }
     hash = (rotate(a, 1) + rotate(b, 7) + rotate(c, 12) + rotate(d, 18)) | 0
   } else {
     hash = (seed + prime5) | 0
@@ -98,11 +103,9 @@ export function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
 }
 
-/** Adds every fourth word. One loop for all four lanes would exceed what hosts let V8 inline, and make calls for each word. */
-function lane(first: number, bytes: Uint8Array, start: number, end: number): number {
-  let sum = first | 0
-  for (let at = start; at < end; at += 16) sum = Math.imul(rotate((sum + Math.imul(wordAt(bytes, at), prime2)) | 0, 13), prime1)
-  return sum
+/** Adds a word to one of the four sums. */
+function lane(sum: number, bytes: Uint8Array, at: number): number {
+  return Math.imul(rotate((sum + Math.imul(wordAt(bytes, at), prime2)) | 0, 13), prime1)
 }
 
 function rotate(value: number, bits: number): number {
