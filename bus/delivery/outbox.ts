@@ -128,7 +128,7 @@ export class Outbox {
   readonly #noteAt: number
   readonly #byAddress = new Map<Address, Destination>()
   readonly #byThread = new Map<ThreadAddress, Destination>()
-  readonly #waiting: Destination[] = []
+  #waiting: Destination[] = []
   readonly #spare = new SpareWriters()
   readonly #scratch = new Writer()
   #short: Destination[] = []
@@ -206,7 +206,7 @@ export class Outbox {
       if (destination.messages > 0) this.#sendBatch(destination)
       else this.#abandon(destination)
     }
-    waiting.length = 0
+    if (waiting.length > 0) this.#waiting = []
   }
 
   /** Call after a frame has arrived: sends due acknowledgements, and messages that have credit now. */

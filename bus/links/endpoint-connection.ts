@@ -6,6 +6,7 @@ import type { EndpointAccount } from './endpoint-account.ts'
 import type { LinkWatch } from './link-watch.ts'
 import { type HeaderBlock, LinkOutput } from './link-output.ts'
 import { type LinkCommands, LinkParser, LinkProtocolError } from './link-parser.ts'
+import { takeInput } from './socket-input.ts'
 import type { Subscription, SubscriptionTable } from './subscription-table.ts'
 
 export interface EndpointConnectionOptions {
@@ -85,7 +86,7 @@ export class EndpointConnection implements LinkCommands {
       this.#socket = secure(socket)
       this.#socket.on('error', error => this.#end(error))
     }
-    this.#socket.on('data', (chunk: Buffer) => this.#take(chunk))
+    takeInput(this.#socket, chunk => this.#take(chunk))
   }
 
   get client(): ConnectedClient {

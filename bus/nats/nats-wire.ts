@@ -12,6 +12,7 @@ import {
 } from 'nats'
 import { LinkOutput } from '../links/link-output.ts'
 import { type ServerCommands, ServerParser } from '../links/link-parser.ts'
+import { takeInput } from '../links/socket-input.ts'
 import { setImmediate } from '../real-time.ts'
 
 /*
@@ -187,7 +188,7 @@ class NatsWire implements ServerCommands {
       }
       const { heartbeats } = this.#protocol
       const parser = new ServerParser(this)
-      socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
+      takeInput(socket.removeAllListeners('data'), chunk => {
         // Any bytes answer the library's pings, since the pong may wait behind a backlog.
         if (heartbeats.pendings.length > 0) heartbeats.pendings = []
         try {
