@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import { assert } from '../../model/assertion.ts'
 import type { CommitLogOptions, CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
 import type { FileOperations } from '../file-operations.ts'
@@ -242,7 +243,9 @@ export class CommitLog {
       this.#watchName(segment)
     }
     clearTimeout(this.#nameTimer)
-    this.#nameTimer = setTimeout(() => void segment.isInPlace().then(checked), nameCheckMs).unref()
+    // The thread's other checks are due at the same times, and so share the wake-up.
+    const delayMs = Math.ceil(nameCheckMs - (performance.now() % nameCheckMs))
+    this.#nameTimer = setTimeout(() => this.#segment === segment && segment.checkInPlace(checked), delayMs).unref()
   }
 
   /** A seal is postponed in short steps, and only while writes keep coming. */

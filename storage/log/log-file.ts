@@ -1,7 +1,5 @@
-import { constants, fstat, read } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { constants, fstat, read, stat } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import { assert } from '../../model/assertion.ts'
 import { directFlag, syncDirectory, type FileOperations, writeWhole } from '../file-operations.ts'
 import {
@@ -48,12 +46,16 @@ export class LogFile {
   readonly replaces: string[] = []
   /** Unflushed batches that contain the entries of the files in `replaces`. */
   carrying = 0
+  readonly #header: Buffer
+  /** Of the open file, once it has been checked. */
+  #inode: bigint | undefined
 
   constructor(directory: string, name: SegmentName, memory: Section) {
     this.name = name
     this.path = join(directory, segmentFile(name))
     this.seed = segmentSeed(name)
     this.memory = memory
+    this.#header = segmentHeader(name)
   }
 
   /**
@@ -70,7 +72,7 @@ export class LogFile {
         if (spare === undefined) return this.#reopen(files, done)
         files.rename(spare, this.path, renameError => (renameError ? done(renameError) : this.#reopen(files, done)))
       }
-      this.#writeDurably(files, segmentHeader(this.name), 0, durable)
+      this.#writeDurably(files, this.#header, 0, durable)
     })
   }
 
@@ -85,16 +87,30 @@ export class LogFile {
     })
   }
 
-  /** Whether the path still leads to the open file, and that has its header. Log rotation replaces a file, or empties it. */
-  async isInPlace(): Promise<boolean> {
-    try {
-      const named = await stat(this.path, { bigint: true })
-      const open = await promisify(fstat)(this.fd, { bigint: true })
-      const { buffer } = await promisify(read)(this.fd, Buffer.alloc(segmentHeaderBytes), 0, segmentHeaderBytes, 0)
-      return named.ino === open.ino && buffer.equals(segmentHeader(this.name))
-    } catch {
-      return false
+  /**
+   * Finds whether the path still leads to the open file, and that has its header. Log rotation replaces a file, or empties it.
+   * The calls run side by side, so that one wake-up of the thread usually takes all results.
+   */
+  checkInPlace(done: (isInPlace: boolean) => void): void {
+    let named: bigint | undefined
+    let hasHeader = false
+    let open = this.#inode === undefined ? 3 : 2
+    const ended = (): void => {
+      if (--open === 0) done(hasHeader && named !== undefined && named === this.#inode)
     }
+    if (this.#inode === undefined)
+      fstat(this.fd, { bigint: true }, (error, stats) => {
+        if (error === null) this.#inode = stats.ino
+        ended()
+      })
+    stat(this.path, { bigint: true }, (error, stats) => {
+      if (error === null) named = stats.ino
+      ended()
+    })
+    read(this.fd, Buffer.allocUnsafe(segmentHeaderBytes), 0, segmentHeaderBytes, 0, (error, bytes, header) => {
+      hasHeader = error === null && bytes === segmentHeaderBytes && header.equals(this.#header)
+      ended()
+    })
   }
 
   /** Puts a durable end mark after the batches. */
@@ -117,7 +133,7 @@ export class LogFile {
     for (const { partition, key, record } of entries) end = writeEntry(batch, end, partition, key, record, format)
     sealBatch(batch, end, this.seed, segmentHeaderBytes)
     const mark = endMark(this.seed, segmentHeaderBytes + end)
-    return Buffer.concat([segmentHeader(this.name), batch, mark, mark])
+    return Buffer.concat([this.#header, batch, mark, mark])
   }
 
   /** @param done called after each deletion was tried; files that could not be deleted stay in `replaces` */
