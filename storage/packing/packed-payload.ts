@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import type * as Lz4 from 'lz4-napi'
 import type { Key } from '../../model/key.ts'
 import { CorruptRecord } from '../record-store.ts'
-import { decodeBlock } from './lz4-block.ts'
+import { BlockEncoder, blockBytesMax, decodeBlock } from './lz4-block.ts'
 
 /*
  * What a packed record holds in place of its payload:
@@ -23,16 +23,29 @@ export interface Dictionary {
   readonly stretches: Buffer
 }
 
-/** @returns undefined unless the result is smaller than the payload */
-export function pack(payload: Uint8Array, { id, stretches }: Dictionary): Buffer | undefined {
+/** Each takes about 7 KB. */
+const encoders = new WeakMap<Dictionary, BlockEncoder>()
+const scratch = Buffer.allocUnsafeSlow(blockAt + blockBytesMax(packedBytesMax))
+
+/** @returns undefined unless the result is smaller than the payload. It is valid only until the next call */
+export function pack(payload: Uint8Array, dictionary: Dictionary): Buffer | undefined {
   if (payload.length > packedBytesMax) return undefined
-  // The library writes the size before the block.
-  const block = lz4().compressSync(asBuffer(payload), stretches)
-  if (sizeAt + block.length >= payload.length) return undefined
-  const packed = Buffer.allocUnsafe(sizeAt + block.length)
-  packed.writeUInt32LE(id)
-  packed.set(block, sizeAt)
-  return packed
+  scratch.writeUInt32LE(dictionary.id)
+  scratch.writeUInt32LE(payload.length, sizeAt)
+  const end =
+    payload.length < libraryBytesMin ? encoderOf(dictionary).encode(payload, scratch, blockAt) : encodeLarge(payload, dictionary)
+  return end < payload.length ? scratch.subarray(0, end) : undefined
+}
+
+function encoderOf(dictionary: Dictionary): BlockEncoder {
+  let encoder = encoders.get(dictionary)
+  if (encoder === undefined) encoders.set(dictionary, (encoder = new BlockEncoder(dictionary.stretches, libraryBytesMin)))
+  return encoder
+}
+
+/** As `BlockEncoder.encode`. The library writes the size before the block. */
+function encodeLarge(payload: Uint8Array, { stretches }: Dictionary): number {
+  return sizeAt + lz4().compressSync(asBuffer(payload), stretches).copy(scratch, sizeAt)
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Size of a dictionary. Higher: slower packing, since LZ4 indexes the dictionary for each record. */
+/** Size of a dictionary. Higher: slower packing of large records, for each of which LZ4 indexes the dictionary. */
 const dictionaryBytesMax = 2_000
 /** Only the start of a larger sample is examined. */
 const sampleBytesMax = 2_048

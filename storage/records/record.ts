@@ -68,6 +68,16 @@ export function writeKey(target: Buffer, at: number, key: string): number {
   return at + length
 }
 
+/** From this many bytes on, a call that copies is faster than a loop. */
+const callBytesMin = 128
+
+/** @returns the end of the copy in `target` */
+export function copyBytes(source: Uint8Array, from: number, length: number, target: Uint8Array, to: number): number {
+  if (length >= callBytesMin) target.set(new Uint8Array(source.buffer, source.byteOffset + from, length), to)
+  else for (let at = 0; at < length; at++) target[to + at] = source[from + at]!
+  return to + length
+}
+
 /** @returns the end of the record in `target` */
 export function frameRecord(
   target: Uint8Array,
@@ -113,7 +123,7 @@ export function unframeRecord(
   if (framed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${framed[0]}, expected ${formatVersion}`)
   if (framed[1] !== flags) throw new CorruptRecord(key, `its flags are ${framed[1]}, expected ${flags}`)
   const payload = allocate(length - recordHeaderBytes)
-  framed.copy(payload, 0, recordHeaderBytes, length)
+  copyBytes(framed, recordHeaderBytes, length - recordHeaderBytes, payload, 0)
   const why = checksumFaultOf(framed, hash32(payload, recordSeed(partition, key, flags)))
   if (why !== undefined) throw new CorruptRecord(key, why)
   return payload

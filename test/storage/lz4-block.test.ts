@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Key } from '../../model/key.ts'
-import { decodeBlock } from '../../storage/packing/lz4-block.ts'
+import { BlockEncoder, blockBytesMax, decodeBlock } from '../../storage/packing/lz4-block.ts'
 import { lz4, pack, packedBytesMax, unpack } from '../../storage/packing/packed-payload.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import fc from '../properties.ts'
@@ -28,6 +28,28 @@ t.test('LZ4: any block of the library → its payload, and only at its size', as
       assert.equal(decoded(sized.subarray(4), dictionary, size), undefined)
   })
   fc.assert(property, { numRuns: 500 })
+})
+
+function encoded(encoder: BlockEncoder, payload: Uint8Array): Buffer {
+  const sized = Buffer.alloc(4 + blockBytesMax(payload.length))
+  sized.writeUInt32LE(payload.length)
+  return sized.subarray(0, encoder.encode(payload, sized, 4))
+}
+
+t.test('LZ4: any payload that is encoded here → the library and the decoder read it; the same block after any other', async t => {
+  const total = { own: 0, library: 0 }
+  const property = fc.property(samples, bytes(600), ({ dictionary, payload, sized }, other) => {
+    const encoder = new BlockEncoder(dictionary, Math.max(payload.length, other.length))
+    const own = encoded(encoder, payload)
+    assert.deepEqual(lz4().uncompressSync(own, dictionary), payload)
+    assert.deepEqual(decoded(own.subarray(4), dictionary, payload.length), payload)
+    assert.deepEqual(decoded(encoded(encoder, other).subarray(4), dictionary, other.length), other)
+    assert.deepEqual(encoded(encoder, payload), own)
+    total.own += own.length
+    total.library += sized.length
+  })
+  fc.assert(property, { numRuns: 500 })
+  t.ok(total.own <= 1.02 * total.library, 'the blocks are as small as those of the library')
 })
 
 t.test('LZ4: a changed byte → refused, or decoded as the library does; a block that is cut → refused', async () => {
