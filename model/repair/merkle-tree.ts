@@ -44,14 +44,19 @@ export class MerkleTree {
   static ofLeaves(leaves: readonly number[], keys: number): MerkleTree {
     const tree = new MerkleTree(1)
     tree.#keys = keys
-    tree.#words.set(leaves, 2)
-    for (const [at, word] of leaves.entries()) tree.#words[at % 2]! ^= word
+    const words = tree.#words
+    for (let at = 0; at < leaves.length; at++) {
+      words[2 + at] = leaves[at]!
+      words[at % 2]! ^= leaves[at]!
+    }
     return tree
   }
 
   /** The two halves of each leaf. */
   get leaves(): number[] {
-    return [...this.#words.subarray(2 * levelStarts[this.depth]!)]
+    const leaves: number[] = []
+    for (let at = 2 * levelStarts[this.depth]!; at < this.#words.length; at++) leaves.push(this.#words[at]!)
+    return leaves
   }
 
   /** Adds the keys of a tree that is at least as deep, and has none of this tree's keys. */

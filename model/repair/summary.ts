@@ -58,15 +58,18 @@ export class BucketSummary {
 
   /** The numbers that follow from the records alone. `expiresMs` and `seen` also depend on records that were replaced. */
   get exact(): number[] {
-    return [...counts.map(name => this[name]), ...this.tree.leaves]
+    return counts.map(name => this[name]).concat(this.tree.leaves)
   }
 
   /** Varints: the earliest expiry (0: none), the counts, the two halves of each leaf, and the pairs of `seen`. */
   encode(): Uint8Array {
     const expiresMs = this.expiresMs === never ? 0 : Math.min(Math.max(1, Math.floor(this.expiresMs)), Number.MAX_SAFE_INTEGER)
-    const numbers = [expiresMs, ...this.exact, ...this.tree.seen]
-    const bytes = Buffer.allocUnsafe(numbers.reduce((sum, number) => sum + varintLength(number), 0))
-    numbers.reduce((at, number) => writeVarint(bytes, at, number), 0)
+    const numbers = [expiresMs].concat(this.exact, this.tree.seen)
+    let length = 0
+    for (const number of numbers) length += varintLength(number)
+    const bytes = Buffer.allocUnsafe(length)
+    let at = 0
+    for (const number of numbers) at = writeVarint(bytes, at, number)
     return bytes
   }
 
@@ -78,10 +81,11 @@ export class BucketSummary {
       while (numbers.length < length) numbers.push(readVarint(cursor))
       return numbers
     }
-    const [expiresMs, ...figures] = read(1 + counts.length)
+    const expiresMs = readVarint(cursor)
+    const figures = read(counts.length)
     const summary = new BucketSummary(MerkleTree.ofLeaves(read(2 * treeFanOut), figures[0]!))
-    summary.expiresMs = expiresMs! || never
-    for (const [at, name] of counts.entries()) summary[name] = figures[at]!
+    summary.expiresMs = expiresMs || never
+    for (let at = 0; at < counts.length; at++) summary[counts[at]!] = figures[at]!
     while (cursor.at < bytes.length) summary.tree.see(read(2))
     return summary
   }

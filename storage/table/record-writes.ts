@@ -82,7 +82,7 @@ export class RecordWrites {
       const batches = byFile.get(file)!
       checkMap(file, batches)
       // A single file commits some partitions while it is given the next. A part waits for each commit, so it gets all at once.
-      for (const together of file.part === undefined ? batches.map(batch => [batch]) : [batches]) {
+      for (const together of file.part === undefined ? groupsOf(batches, total) : [batches]) {
         await this.#write(file, together)
         await pause(file)
       }
@@ -134,7 +134,7 @@ export class RecordWrites {
     if (layout !== undefined) await save(layoutAfter(layout, new Set(files.map(({ part }) => part!))))
   }
 
-  /** @returns what to await after each partition of a single file, or after each part */
+  /** @returns what to await after each group of a single file's partitions, or after each part */
   #pauses(total: number): (file: WrittenFile) => Promise<void> {
     const { table, commits } = this.#terms
     const isLarge = table.sum(file => file.sizes.usedBytes) >= spread.usedBytesMin
@@ -194,6 +194,21 @@ export class RecordWrites {
     }
     return changes.concat(summary.changes())
   }
+}
+
+/** Joins partitions until they have enough pairs for a commit, since each write checks the room on the disk. */
+function groupsOf(batches: readonly Batch[], total: number): Batch[][] {
+  const groups: Batch[][] = []
+  let lacking = 0
+  for (const batch of batches) {
+    if (lacking <= 0) {
+      groups.push([])
+      lacking = Math.max(spread.pairsMin, total / spread.commitsMax)
+    }
+    groups.at(-1)!.push(batch)
+    lacking -= batch.keys.length
+  }
+  return groups
 }
 
 /** @throws {Error} see `mapProblem` */
