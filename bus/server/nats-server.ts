@@ -49,8 +49,12 @@ const lastLinesMax = 20
 /**
  * A shell script that forks a watcher (less than 1 MB), then becomes nats-server. The watcher reads descriptor 3, which the host
  * holds open. If a line arrives, it just exits. If the descriptor closes without one, the host has died, so it kills the server.
+ *
+ * While a Go program is awake, a thread of its runtime wakes every 20 µs. Linux lets such timers be a millisecond late, which no
+ * message waits for unless several threads share the work.
  */
 const startScript = `( trap '' INT HUP TERM; if read -r farewell <&3; then exit 0; fi; kill -KILL $$ ) >/dev/null 2>&1 </dev/null &
+if [ "$GOMAXPROCS" = 1 ]; then { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null; fi
 exec "$0" -c "$1" 3<&-`
 
 export interface NatsServerOptions {
