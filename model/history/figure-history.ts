@@ -110,7 +110,7 @@ export class FigureHistory {
 
   /**
    * When the disk reaches its high-water mark, at the rate of the last hour. Nothing is erased while a host is down, so the rate is
-   * measured anew when an outage begins or ends.
+   * measured again when an outage begins or ends.
    */
   get forecast(): Forecast {
     const [times, down] = [this.#times(), this.#all('hosts_down').map(count => count > 0)]

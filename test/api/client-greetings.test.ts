@@ -21,7 +21,7 @@ function client(timeoutMs: number, answersAtMs = 0) {
   return { clock, greeted, greetings, heardAfter }
 }
 
-t.test('greetings: a client that has not begun, since it may not write → greets nobody', async t => {
+t.test('greetings: a client that has not begun, since it may not write → greets no host', async t => {
   t.strictSame(client(2_000).heardAfter(600_000), [])
 })
 

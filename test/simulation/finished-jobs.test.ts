@@ -1,6 +1,7 @@
 // test: slow, seconds 240
 import t from 'tap'
 import { decodeParcel } from '../../actors/vnode/moves/parcel.ts'
+import type { RangeRead } from '../../actors/vnode/scans/range-protocol.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { envelopeOf } from '../../model/jobs/envelope.ts'
@@ -47,7 +48,7 @@ async function outageRig() {
   await play(world.pause(30_000))
   const cost = { listed: 0 }
   cluster.simulation.watch(({ message, isArrival }) => {
-    if (message.kind === 'range-read' && !isArrival) cost.listed += decodeParcel((message as any).frame)!.length / 2
+    if (message.kind === 'range-read' && !isArrival) cost.listed += decodeParcel((message as RangeRead).frame)!.length / 2
   })
   /** Writes a job and its pointer as a restore does. */
   async function addJob(key: string, ageMs: number): Promise<void> {

@@ -2,6 +2,7 @@
 import { EventEmitter, once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import type { CompactionOptions } from '../../storage/table/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
@@ -99,7 +100,7 @@ t.test('I1: a compaction begins while writes wait for their commit → the new f
   // The commit comes once the compaction queues behind it, whether or not that has read anything yet.
   const queued = storage.writer.figures().queued
   const compaction = storage.compact({ tellStores: () => Promise.resolve() })
-  while (storage.writer.figures().queued <= queued) await new Promise(resolve => setTimeout(resolve, 2))
+  await until('the compaction is queued', () => storage.writer.figures().queued > queued)
   slowCommit.emit('go')
   await Promise.all([compaction.done, overwritten])
   const copy = openTableForReading(storage.directory)

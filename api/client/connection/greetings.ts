@@ -23,7 +23,7 @@ export class Greetings {
   readonly #greet: Greet
   /** A quarter of the time in which clocks may drift so far that a write has to wait. */
   readonly #intervalMs: number
-  /** When each life of a host was last greeted. Undefined until `begin`: a client that may not write greets nobody. */
+  /** When each life of a host was last greeted. Undefined until `begin`: a client that may not write greets no host. */
   #greetedMs: Map<string, number> | undefined
   /** How long the last request for the ring took. */
   #roundTripMs = 0
