@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { EOL } from 'node:os'
+import { join, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { loadScript, writeTree } from './checkout.ts'
@@ -35,7 +36,7 @@ t.test('bundles in functions: each kind of import and export → the same values
     ...(await import(pathToFileURL(join(folder, kind, 'main.mjs')).href))
   })
   const plain = await load('plain')
-  t.match(plain, { loads: ['effect', 'main'], default: [42] })
+  t.strictSame(plain, { loads: ['effect', 'main'], default: [42, `é😀${sep}`, EOL] })
   t.strictSame(await load('wrapped'), plain)
 })
 
