@@ -130,9 +130,6 @@ export const wireOfCheckedChanges = 21
 /** First version in which a compaction can divide the table. */
 export const wireOfParts = 21
 
-/** First version in which a merge always keeps a version if the last write wins, so that a touch need not copy the winner. */
-export const wireOfKeptWinners = 21
-
 /** First version in which three hosts can heal to two. */
 export const wireOfHealingToTwo = 23
 

@@ -289,7 +289,6 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   // left or was removed serves none either: writes under the next ring do not reach it.
   const served = context.resources.shared.ring
   served.epoch = view.epoch
-  served.wire = state.ring.wire
   served.voting = votingOf(view)
   served.hasAllData = self !== undefined && hasAllData(view, self)
   // All members have confirmed that this host's directory is not an old copy.

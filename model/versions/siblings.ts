@@ -157,9 +157,9 @@ export function stampOfTouch({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): numbe
  * `local` after a touch, which gives its live values another expiry. They keep their dots, so any write or delete that has seen
  * them still replaces them. The dot of the touch joins only the context, by which replicas notice that they differ.
  *
- * If the last write wins, the raised stamp may pass that of a concurrent write, which `mergeBy` then keeps all the same.
+ * If the last write wins, a version must keep its rank for ever. So a copy replaces it. That is stamped before any later write,
+ * but after the tombstone of a replica that has missed the touch: see `erasureOf`.
  * @param hasNoGaps see `write`
- * @param copiesWinner for hosts without `mergeBy`: the winner is replaced by a copy, which is stamped before any later write
  * @returns undefined if there is no live value
  * @see docs/decisions/0042-set-and-touch.md
  */
@@ -168,12 +168,11 @@ export function renewed(
   { vnode, counter, expiresMs }: Dot & Pick<Sibling, 'expiresMs'>,
   resolver: BucketProperties['resolver'],
   nowMs: number,
-  hasNoGaps = true,
-  copiesWinner = false
+  hasNoGaps = true
 ): Siblings | undefined {
   const { versions } = keptBy(resolver, local)
   if (!versions.some(version => isLive(version, nowMs))) return undefined
-  const winner = copiesWinner && resolver === 'last-write-wins' ? winnerOf(local) : undefined
+  const winner = resolver === 'last-write-wins' ? winnerOf(local) : undefined
   const renew = (version: Sibling): Sibling =>
     version === winner
       ? { ...version, expiresMs, vnode, counter, modifiedMs: stampOfTouch(version) }
@@ -288,8 +287,8 @@ export function keptBy(resolver: BucketProperties['resolver'], siblings: Sibling
 
 /**
  * As `merge`, for a bucket with this resolver. If the last write wins, each side may have dropped the other's version: one by its
- * stamp, and the other through a write that had seen it, but got an earlier stamp from a wrong clock. So may two versions whose order
- * a touch has changed on one side. Nothing would remain then. The version that is now the older of the two stays.
+ * stamp, and the other through a write that had seen it, but got an earlier stamp from a wrong clock. Nothing would remain then. The
+ * version that has only lost by its stamp stays, which is the older of the two.
  */
 export function mergeBy(resolver: BucketProperties['resolver'], a: Siblings, b: Siblings): Siblings {
   const merged = merge(a, b)

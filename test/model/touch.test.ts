@@ -1,8 +1,6 @@
 import t from 'tap'
 import {
   isStampOfTouch,
-  keptBy,
-  mergeBy,
   merge,
   renewed,
   type Siblings,
@@ -38,36 +36,12 @@ t.test('touch: replicas with different touches merge → the later one holds, an
   }
 })
 
-const lastWins = 'last-write-wins'
-
-t.test(
-  'touch: last write wins, a write has seen the value but has an earlier stamp → the write wins, touched or not',
-  async t => {
-    const written = siblings([{ ...stored.versions[0]!, vnode: 5, modifiedMs: 4 }], [3, 1, 5, 1])
-    const once = renewed(stored, { vnode: 8, counter: 9, expiresMs: 900 }, lastWins, nowMs)!
-    for (const touchedValue of [stored, once, renewed(once, { vnode: 9, counter: 1, expiresMs: 80 }, lastWins, nowMs)!])
-      t.strictSame(keptBy(lastWins, mergeBy(lastWins, touchedValue, written)).versions, written.versions)
-  }
-)
-
-t.test('touch: last write wins, it passes a concurrent write of its millisecond on one side → that write stays', async t => {
-  const rival = siblings([{ ...stored.versions[0]!, vnode: 5 }], [5, 1])
-  const met = (record: Siblings): Siblings => keptBy(lastWins, mergeBy(lastWins, record, rival))
-  const [here, there] = [met(renewed(stored, { vnode: 8, counter: 9, expiresMs: 900 }, lastWins, nowMs)!), met(stored)]
-  fits(t, [here.versions, there.versions], [[{ vnode: 3 }], [{ vnode: 5 }]])
-  for (const merged of [mergeBy(lastWins, here, there), mergeBy(lastWins, there, here)])
-    t.strictSame(merged.versions, rival.versions)
+t.test('touch: last write wins, at a vnode with gaps → a copy just after the value, which claims only its own dot', async t => {
+  fits(t, renewed(stored, { vnode: 8, counter: 9, expiresMs: 900 }, 'last-write-wins', nowMs, false), {
+    context: { vector: [], cloud: [3, 1, 8, 9] },
+    versions: [{ vnode: 8, counter: 9, value: Buffer.from('3:1'), modifiedMs: 10 + 3 * stampStepMs, expiresMs: 900 }]
+  })
 })
-
-t.test(
-  'touch: last write wins beside old hosts, at a vnode with gaps → a copy just after the value, which claims only its own dot',
-  async t => {
-    fits(t, renewed(stored, { vnode: 8, counter: 9, expiresMs: 900 }, lastWins, nowMs, false, true), {
-      context: { vector: [], cloud: [3, 1, 8, 9] },
-      versions: [{ vnode: 8, counter: 9, value: Buffer.from('3:1'), modifiedMs: 10 + 3 * stampStepMs, expiresMs: 900 }]
-    })
-  }
-)
 
 t.test('stamps: a write after a touch → later than it, and never taken for a touch', async t => {
   const modifiedMs = 1_800_000_000_000

@@ -10,8 +10,6 @@ import type { HintCounts } from './hint-ledger.ts'
 /** The ring that this thread serves. Only its coordinator changes it. */
 export interface ServedRing {
   epoch: string
-  /** The wire version that all members support. */
-  wire: number
   /** Identifies the owners whose votes count for consistent buckets. Hosts with the same value have the same present owners. */
   voting: string
   /** The changes of n that are in progress: see `resizesOf`. */

@@ -146,7 +146,7 @@ export function storeResources(
   readCache?: RecordPublisher,
   use: UseShare = soleShare(bucketsMax)
 ): ThreadResources {
-  const ring: ServedRing = { epoch: '', wire: 0, voting: '', resizes: '', hasAllData: true }
+  const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
   const ledgers = { owed: new OwedLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }

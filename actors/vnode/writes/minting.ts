@@ -23,7 +23,6 @@ import {
 import { contextOfBytes, decodeSiblings, soleStampOf } from '../../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../../model/versions/value-coding.ts'
 import { isPlainVersion } from '../../../model/versions/version-family.ts'
-import { wireOfKeptWinners } from '../../../model/wire-version.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Resolver, Write } from '../vnode-protocol.ts'
 
@@ -177,8 +176,7 @@ export function withVersion(
         sibling,
         message.resolver,
         context.wallMs(),
-        hasNoGaps,
-        context.resources.shared.ring.wire < wireOfKeptWinners
+        hasNoGaps
       ) ?? nothingToRenew
     )
   const isOutdated = message.isSetImplied === true && isOfLaterEra(local.context, message.era)
