@@ -99,7 +99,7 @@ export async function bundleThreads(out) {
     write: false
   })
   mkdirSync(outdir)
-  for (const { path, text } of outputFiles) writeFileSync(path, path.endsWith('.js') ? inFunctionScope(path, text) : text)
+  for (const { path, text } of outputFiles) writeFileSync(path, path.endsWith('.js') ? inFunctionScope(text) : text)
   for (const name of programs)
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
   // `carillon/testing` loads this on the program's own thread, where only `require` works with every loader.

@@ -1,14 +1,16 @@
 // V8 takes each function and variable at the top of a module for one that may change, and so looks it up and checks it at every
 // use. Inside a function it sees that they never do, and compiles them into the code that uses them.
-import { parseSync } from 'oxc-parser'
+
+// The linter's parser is native, and does not install on all versions of Node that can build the package.
+import { parse } from 'acorn'
 
 /**
  * Moves the code of a bundle into a function, which gets the imports as variables and returns the exports. Exports are
  * therefore read only once, which is why the linter refuses `export let`. All code stays at its line and column, so the source map still holds.
  * @param text as esbuild writes it: imports and exports have lines of their own, and the first line has no other code
  */
-export function inFunctionScope(name, text) {
-  const { body } = parseSync(name, text, { sourceType: 'module' }).program
+export function inFunctionScope(text) {
+  const { body } = parse(text, { ecmaVersion: 'latest', sourceType: 'module' })
   const [head, locals, exported] = [[], [], []]
   let [code, end] = ['', 0]
   for (const node of body.filter(({ type }) => /^(?:Import|Export)/.test(type))) {

@@ -4,9 +4,9 @@ import { cachedDataVersionTag } from 'node:v8'
 import t from 'tap'
 import { tuneV8 } from '../../deploy/threads/v8-flags.ts'
 
-// The tag is a hash of V8's flags. It stays the same if V8 does not know a flag.
+// The tag is a hash of V8's flags. It stays the same if V8 does not know a flag, and leaves out that for parallel scavenges.
 t.test('flags of V8: Node was started with its own → they stay; without them → V8 accepts each', async t => {
-  const own = ['--heap-growing-percent=30', '--parallel_scavenge', '--allocation-site-pretenuring']
+  const own = ['--heap-growing-percent=30', '--allocation_site_pretenuring']
   if (Number.parseInt(process.versions.v8, 10) === 13) own.push('--scavenger-max-new-space-capacity-mb=16')
   let before = cachedDataVersionTag()
   tuneV8(own)

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { loadScript, writeTree } from './checkout.ts'
 
-const { inFunctionScope } = await loadScript<{ inFunctionScope: (name: string, text: string) => string }>('function-scope.mjs')
+const { inFunctionScope } = await loadScript<{ inFunctionScope: (text: string) => string }>('function-scope.mjs')
 
 const end = '//# sourceMappingURL=none.map\n'
 const bundles = {
@@ -29,7 +29,7 @@ ${end}`
 
 t.test('bundles in functions: each kind of import and export → the same values, in the same order', async t => {
   const folder = t.testdir()
-  const wrapped = Object.entries(bundles).map(([name, text]) => [name, inFunctionScope(name, text)] as const)
+  const wrapped = Object.entries(bundles).map(([name, text]) => [name, inFunctionScope(text)] as const)
   writeTree(join(folder, 'plain'), bundles)
   writeTree(join(folder, 'wrapped'), Object.fromEntries(wrapped))
   const load = async (kind: string): Promise<object> => ({
@@ -42,7 +42,7 @@ t.test('bundles in functions: each kind of import and export → the same values
 
 t.test('bundles in functions: code keeps its line, and the link to the source map stays last', async t => {
   const text = bundles['main.mjs']
-  const wrapped = inFunctionScope('main.mjs', text)
+  const wrapped = inFunctionScope(text)
   const codeLines = (each: string): [number, string][] =>
     [...each.split('\n').entries()].filter(([, line]) => /^(?:var|loads)/.test(line))
   t.strictSame(codeLines(wrapped), codeLines(text))
