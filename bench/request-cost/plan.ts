@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 
 /** What `.ci/run cost` compares with. Move it only to a commit that is cheaper, so that small rises add up until they show. */
-export const baseline = '62bc5e00'
+export const baseline = '0b7ea6a2'
 
 const choices = {
   door: ['nats', 'client', 'http', 'embedded'],
