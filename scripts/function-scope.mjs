@@ -6,7 +6,8 @@ import { parse } from 'acorn'
 
 /**
  * Moves the code of a bundle into a function, which gets the imports as variables and returns the exports. Exports are
- * therefore read only once, which is why the linter refuses `export let`. All code stays at its line and column, so the source map still holds.
+ * therefore read only once, which is why the linter refuses `export let`. All code stays at its line and column, so the
+ * source map still holds.
  * @param text as esbuild writes it: imports and exports have lines of their own, and the first line has no other code
  */
 export function inFunctionScope(text) {
