@@ -103,8 +103,9 @@ export function lineOfPair(
 
 function valueMembers(bucket: string, { value, contentType: stored }: Version): string {
   const contentType = bucket === lockBucket ? withoutFence(stored) : stored
-  // JSON text may contain a newline, which would end the line here. Such values are exported as base64.
-  if (contentType === jsonType && !value.includes(0x0a) && !value.includes(0x0d) && parsedJson(value) !== undefined) {
+  // A newline would end the line, and an import drops white space around a value. Such values are exported as base64.
+  const fitsLine = !value.includes(0x0a) && !value.includes(0x0d) && !isSpace(value[0] ?? 0) && !isSpace(value.at(-1) ?? 0)
+  if (contentType === jsonType && fitsLine && parsedJson(value) !== undefined) {
     return `"value":${textOfBytes(value)}`
   }
   const type = contentType === bytesType ? '' : `,"content_type":${JSON.stringify(contentType)}`

@@ -91,7 +91,8 @@ t.test('pair lines: any JSON value → stored as the exact bytes in the line', a
 
 t.test('pair lines: any stored pair → its exported line reads back as the same key, value and type', async () => {
   const type = fc.constantFrom('application/json', 'application/octet-stream', 'text/plain; charset=utf-8', 'image/png')
-  const value = fc.oneof(fc.uint8Array({ maxLength: 64 }), fc.json().map(bytes), fc.constant(bytes('{\n"a": 1}')))
+  const spaced = fc.constantFrom('{\n"a": 1}', '0 ', ' 0', '\t[]', '{}\t').map(bytes)
+  const value = fc.oneof(fc.uint8Array({ maxLength: 64 }), fc.json().map(bytes), spaced)
   fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 1, maxLength: 40 }),
