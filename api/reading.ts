@@ -8,7 +8,7 @@ import { shownVersions } from '../model/mergeable/folded.ts'
 import { contextForClient, newest, newestFirst, type Sibling } from '../model/versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/versions/siblings-codec.ts'
 import { MalformedValue, plainVersion, plainVersions } from '../model/versions/value-coding.ts'
-import { CorruptRecord } from './client/errors.ts'
+import { CorruptRecord } from './requests/errors.ts'
 import { bufferOf, valueMembers } from './json-value.ts'
 
 /** Result of a get, as the doors show it. */

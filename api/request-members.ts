@@ -1,6 +1,6 @@
 import { type Fault, isFault } from '../model/fault.ts'
 import { limits } from '../model/limits.ts'
-import { badRequest, errorOf } from './client/errors.ts'
+import { badRequest, errorOf } from './requests/errors.ts'
 
 /** The JSON object of an admin request. */
 export type Members = Readonly<Record<string, unknown>>

@@ -1,4 +1,4 @@
-import { StoreError } from '../api/client/errors.ts'
+import { StoreError } from '../api/requests/errors.ts'
 import { keyOfText } from '../model/key.ts'
 import { KeyHistories } from '../simulation/checks/key-histories.ts'
 import type { KeyOperation } from '../simulation/checks/linearizability.ts'

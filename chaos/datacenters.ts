@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { ReplicationShown } from '../ops/cluster/replication.ts'
-import { StoreError } from '../api/client/errors.ts'
+import { StoreError } from '../api/requests/errors.ts'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import type { Cut } from './network.ts'
 import { type Stage, withStore } from './scenario.ts'

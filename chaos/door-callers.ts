@@ -1,5 +1,5 @@
 import { connect, headers } from 'nats'
-import { StoreError } from '../api/client/errors.ts'
+import { StoreError } from '../api/requests/errors.ts'
 import type { Store } from '../api/client/store.ts'
 import type { ChaosHost } from './chaos-host.ts'
 

@@ -1,4 +1,4 @@
-import { StoreError } from '../api/client/errors.ts'
+import { StoreError } from '../api/requests/errors.ts'
 import type { ConsistencyLevel } from '../model/quorum.ts'
 import { consistentClient } from './consistent-client.ts'
 import { type Client, forever, nextId, workloadBucket, workloadKey } from './load-client.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../api/client/errors.ts'
+import { StoreError } from '../api/requests/errors.ts'
 import type { DatacenterRemoved, HandoverShown } from '../ops/datacenters/datacenters.ts'
 import { pause } from '../runtime/time/clock.ts'
 import type { Cluster } from './connection/cluster.ts'

@@ -1,6 +1,6 @@
 import { connectWith } from '../api/client/client.ts'
 import { clientSettings } from '../api/client/client-options.ts'
-import { errorOf } from '../api/client/errors.ts'
+import { errorOf } from '../api/requests/errors.ts'
 import type { Store } from '../api/client/store.ts'
 import type { Credentials } from '../bus/server/nats-config.ts'
 import type { TlsMaterial } from '../bus/nats/nats-tls.ts'

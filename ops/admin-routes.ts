@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifySchema, RouteOptions } from 'fastify'
-import { badRequest } from '../api/client/errors.ts'
+import { badRequest } from '../api/requests/errors.ts'
 import { certificateIn } from '../api/http/client-certificate.ts'
 import type { HostRoutes } from '../api/http/door.ts'
 import { keysRoute } from './keys/keys-route.ts'

@@ -1,6 +1,6 @@
 import type { ProfilePiece } from '../actors/membership/host-protocol.ts'
 import { fault } from '../model/fault.ts'
-import { errorOf } from '../api/client/errors.ts'
+import { errorOf } from '../api/requests/errors.ts'
 
 /** A file that a host sends in pieces. */
 export interface PiecedFile {

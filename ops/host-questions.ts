@@ -2,8 +2,8 @@ import type { HostMessage, HostReply } from '../actors/membership/host-protocol.
 import type { ReachReply } from '../actors/membership/reach-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../bus/bus.ts'
 import { fault } from '../model/fault.ts'
-import { errorOf, StoreError } from '../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../api/client/store-core.ts'
+import { errorOf, StoreError } from '../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../api/requests/store-core.ts'
 
 type Reply = HostReply | ReachReply
 

@@ -1,6 +1,6 @@
-import { onAbort } from '../api/client/calls/abort.ts'
+import { onAbort } from '../api/requests/abort.ts'
 import { lateUntilMs } from '../api/client/calls/late-attempts.ts'
-import { ConnectionLost, StoreError } from '../api/client/errors.ts'
+import { ConnectionLost, StoreError } from '../api/requests/errors.ts'
 import { limits } from '../model/limits.ts'
 import { type Clock, pause } from '../runtime/time/clock.ts'
 

@@ -1,4 +1,4 @@
-import { badRequest } from '../api/client/errors.ts'
+import { badRequest } from '../api/requests/errors.ts'
 import { schema } from './schema.ts'
 
 /** Bytes of JSON in the rows of one page, which has to fit into one message over NATS. */

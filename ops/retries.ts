@@ -1,4 +1,4 @@
-import { isTemporaryError, RateLimited, type StoreError } from '../api/client/errors.ts'
+import { isTemporaryError, RateLimited, type StoreError } from '../api/requests/errors.ts'
 import { backoffMs } from '../model/backoff.ts'
 import { limits } from '../model/limits.ts'
 import { type Clock, pause } from '../runtime/time/clock.ts'

@@ -11,7 +11,7 @@ import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
-import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from './calls/abort.ts'
+import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from '../requests/abort.ts'
 import { abortableWrite } from './calls/abortable-write.ts'
 import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './calls/apply-operation.ts'
 import { BatchWindow } from './calls/batch-window.ts'
@@ -27,7 +27,7 @@ import {
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './feeds/change-feed.ts'
 import type { Cleared, ClearOptions } from './calls/clear.ts'
-import { badRequest, errorOf, type StoreError } from './errors.ts'
+import { badRequest, errorOf, type StoreError } from '../requests/errors.ts'
 import {
   foundOf,
   mayExpire,
@@ -75,7 +75,7 @@ import {
   type WriteOptions
 } from './operation-options.ts'
 import type { SessionMemory } from './calls/session-memory.ts'
-import { StoreCore, touchOf } from './store-core.ts'
+import { StoreCore, touchOf } from '../requests/store-core.ts'
 import { copyOfKey, keyIn, type StoreKey } from './values/store-key.ts'
 import {
   update,

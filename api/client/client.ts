@@ -13,22 +13,22 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type Cancellable, pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import { abortable } from './calls/abort.ts'
+import { abortable } from '../requests/abort.ts'
 import { importsText, missingAccess, missingRing } from './connection/access-check.ts'
-import { timeoutAfter } from './requests/blocked-time.ts'
+import { timeoutAfter } from '../requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
-import { errorOf, shortageError } from './errors.ts'
+import { errorOf, shortageError } from '../requests/errors.ts'
 import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
 import { Greetings } from './connection/greetings.ts'
 import { HostsTime } from './connection/hosts-time.ts'
 import { RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
-import { StoreCore } from './store-core.ts'
+import { StoreCore } from '../requests/store-core.ts'
 import { Store, type StorePorts } from './store.ts'
 import { isAtReserve, lazily } from '../../runtime/descriptors.ts'
 
 const loadLogin = lazily(() => import('./connection/certificate-login.ts'), 'fewModules', shortageError)
-const loadSpans = lazily(() => import('./requests/client-spans.ts'), 'fewModules', shortageError)
+const loadSpans = lazily(() => import('../requests/client-spans.ts'), 'fewModules', shortageError)
 
 const ringTimeoutMs = 1_000
 const retryPauseMs = 100

@@ -19,7 +19,7 @@ export {
   type StoreFigures
 } from './store.ts'
 export { Bucket, type Properties } from './bucket.ts'
-export type { AbortOptions, CallOptions } from './calls/abort.ts'
+export type { AbortOptions, CallOptions } from '../requests/abort.ts'
 export type { BatchOptions, KeyOutcome, Operation, Outcome } from './calls/batch.ts'
 export type { PropertyChanges } from '../../model/bucket-properties.ts'
 export type { Entry } from './calls/listed-keys.ts'
@@ -73,7 +73,7 @@ export {
   Unauthorized,
   Unavailable,
   UnsupportedMediaType
-} from './errors.ts'
+} from '../requests/errors.ts'
 export type { Fault, FaultCode, FaultFigures } from '../../model/fault.ts'
 export type { Acknowledgement, Receipt, Strength } from '../../actors/coordinator/coordinator-protocol.ts'
 export type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'

@@ -13,9 +13,9 @@ import {
   ttlSecondsFrom
 } from '../../actors/coordinator/option-table.ts'
 import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
-import type { CallOptions } from './calls/abort.ts'
+import type { CallOptions } from '../requests/abort.ts'
 import type { ReadOrder } from './calls/key-line.ts'
-import { badRequest } from './errors.ts'
+import { badRequest } from '../requests/errors.ts'
 
 interface CommonOptions extends CallOptions {
   /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans become its children. */

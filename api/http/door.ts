@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { Log } from '../../runtime/log.ts'
 import type { Gate } from '../access/gate.ts'
-import type { StoreCore } from '../client/store-core.ts'
+import type { StoreCore } from '../requests/store-core.ts'
 import type { HttpSettings } from './settings.ts'
 
 /** Dependencies of the routes for keys. */

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { type Fault, isFault } from '../../model/fault.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf } from '../requests/errors.ts'
 import { deadlineHeader, deadlineOf, msUntil } from '../late/caller-deadline.ts'
 import type { Silences } from '../late/silences.ts'
 import type { KeyDoor } from './door.ts'

@@ -1,6 +1,6 @@
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault } from '../../model/fault.ts'
-import { errorOf, StoreError } from '../client/errors.ts'
+import { errorOf, StoreError } from '../requests/errors.ts'
 import { noDigest, type OperationTerms, writeTimeoutMs } from './operation.ts'
 
 /** Most attempts of a write whose condition lists several ETags, while other writes keep changing the value. */

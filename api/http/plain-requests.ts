@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:
 import { parse as parseQuery } from 'node:querystring'
 import { isFault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf } from '../requests/errors.ts'
 import type { DoorTrace } from '../door-traces.ts'
 import { contentTypeFault } from '../given-value.ts'
 import { withoutByteOrderMark } from './byte-order-mark.ts'

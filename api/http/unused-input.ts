@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest, FastifySchema } from 'fastify'
 import { type Fault, fault } from '../../model/fault.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf } from '../requests/errors.ts'
 import { isEmptyPayload } from '../../model/json-text.ts'
 import { sessionHeader } from './schema-parts.ts'
 import { deadlineHeader } from '../late/caller-deadline.ts'

@@ -1,7 +1,7 @@
 import { fault } from '../../model/fault.ts'
 import { timeOf } from '../../model/jobs/job-pointer.ts'
 import { type JobRecord, stateOf } from '../../model/jobs/job-record.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf } from '../requests/errors.ts'
 import { largestBytesOf } from '../../model/jobs/envelope.ts'
 
 /*

@@ -1,6 +1,6 @@
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf } from '../requests/errors.ts'
 import type { RecordPorts } from './job-records.ts'
 
 /**

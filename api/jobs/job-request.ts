@@ -1,6 +1,6 @@
 import { fault } from '../../model/fault.ts'
 import type { JobOrder } from '../../model/jobs/job-record.ts'
-import { badRequest, errorOf } from '../client/errors.ts'
+import { badRequest, errorOf } from '../requests/errors.ts'
 import { bad, ifMatchOf } from '../client/operation-options.ts'
 import { keyIn } from '../client/values/store-key.ts'
 import { unsafeNumberIn } from '../json-numbers.ts'

@@ -1,5 +1,5 @@
 import { emptyContext } from '../../model/causal-context.ts'
-import { Forbidden } from '../client/errors.ts'
+import { Forbidden } from '../requests/errors.ts'
 import type { JobSite } from './job-site.ts'
 
 /** No pointer has this key, and no scan covers it. */

@@ -1,7 +1,7 @@
 import { type Key, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
-import { badRequest } from '../client/errors.ts'
+import { badRequest } from '../requests/errors.ts'
 import { type ListingQuery, rangeOf } from './listing-query.ts'
 
 /** How far a listing has come. Any host can continue from it. */

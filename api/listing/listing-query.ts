@@ -3,7 +3,7 @@ import { type Key, keyBefore, keyOf } from '../../model/key.ts'
 import { type KeyRange, rangeOfPrefix } from '../../model/key-range.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
-import { badRequest } from '../client/errors.ts'
+import { badRequest } from '../requests/errors.ts'
 
 export const keysPerPageDefault = 100
 export const listingLevels = Object.freeze(['one', 'quorum'] as const)

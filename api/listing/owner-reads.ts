@@ -5,8 +5,8 @@ import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { addressOf, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { bytesInShare, keysInShare } from '../../model/key-range.ts'
 import { wireOfGroupsAndRanges, wireRangeOf } from '../../model/wire-version.ts'
-import { StoreError } from '../client/errors.ts'
-import type { StoreCore } from '../client/store-core.ts'
+import { StoreError } from '../requests/errors.ts'
+import type { StoreCore } from '../requests/store-core.ts'
 
 export type RangeQuestion = Omit<ReadRange, 'replyTo'>
 

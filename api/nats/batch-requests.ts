@@ -11,7 +11,7 @@ import {
   operationTextsOf
 } from '../batch/batch-operation.ts'
 import { addFault, addReply, BatchResults } from '../batch/batch-results.ts'
-import { StoreError } from '../client/errors.ts'
+import { StoreError } from '../requests/errors.ts'
 import { jsonTextOf, membersOf, unknownMember } from '../../model/json-text.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'

@@ -1,7 +1,7 @@
 import type { Got, QuorumOptions, StoreReply, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { jobRanges } from '../../model/access/access.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { errorOf, StoreError } from '../client/errors.ts'
+import { errorOf, StoreError } from '../requests/errors.ts'
 import { tooManyJobRequests } from '../jobs/job-intake.ts'
 import { idSource } from '../jobs/job-records.ts'
 import { type JobServicePorts, serveJobRequest } from '../jobs/job-service.ts'

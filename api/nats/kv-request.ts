@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type DeleteOf, type PutOf, touchOf } from '../client/store-core.ts'
+import { type DeleteOf, type PutOf, touchOf } from '../requests/store-core.ts'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'

@@ -2,8 +2,8 @@ import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coord
 import type { Key } from '../../model/key.ts'
 import { Session } from '../../model/session/session.ts'
 import { tokenOf } from '../../model/session/session-token.ts'
-import { errorOf, StoreError } from '../client/errors.ts'
-import type { AbortableCall, DeleteOf, KeyStore, PutOf } from '../client/store-core.ts'
+import { errorOf, StoreError } from '../requests/errors.ts'
+import type { AbortableCall, DeleteOf, KeyStore, PutOf } from '../requests/store-core.ts'
 import { datacenterOf, noteWrite, SessionRead, withReceipt } from './session-read.ts'
 
 export interface SessionTerms {

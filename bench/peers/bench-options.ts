@@ -1,7 +1,7 @@
 import { capacityConstants } from '../../model/capacity/capacity-constants.ts'
 import { limits } from '../../model/limits.ts'
 import type { Asked, TlsOptions } from '../../api/client/client-options.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import { bad } from '../../api/client/operation-options.ts'
 import { doorNames } from './peer-names.ts'
 import type { Door, OpenTarget } from './target.ts'

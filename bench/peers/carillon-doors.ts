@@ -1,5 +1,5 @@
 import type { ClientSettings } from '../../api/client/client-options.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import type { ThreadAddress } from '../../bus/bus.ts'
 import { inboxPrefixOf } from '../../bus/nats/nats-login.ts'
 import { linkSubject, subjectScheme } from '../../bus/subjects/subject.ts'

@@ -1,4 +1,4 @@
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import type { BenchOptions, BenchPlan } from './bench-options.ts'
 import { openCarillon } from './carillon-target.ts'
 import { openNatsRequest } from './nats-request-target.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { QuorumUnavailable } from '../../api/client/errors.ts'
+import { QuorumUnavailable } from '../../api/requests/errors.ts'
 import type { Explained } from '../replicas.ts'
 import { explain } from '../replicas.ts'
 import { checkHealed, type Stage, withStore } from '../scenario.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { PlanBrief } from '../../ops/plans/plan.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from '../options.ts'

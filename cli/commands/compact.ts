@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import type { Packing } from '../../actors/membership/host-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { bytesText, printable } from '../../api/wording.ts'
 import { wireOfPacking, wireOfParts } from '../../model/wire-version.ts'
 import type { CompactionShown } from '../../ops/admin.ts'

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
-import { isTemporaryError } from '../../api/client/errors.ts'
+import { isTemporaryError } from '../../api/requests/errors.ts'
 import { counted, listed, printable } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'

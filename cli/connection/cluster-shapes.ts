@@ -1,4 +1,4 @@
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/requests/errors.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { wireRange } from '../../model/wire-version.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'

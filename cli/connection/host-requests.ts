@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import type { Members } from '../../api/request-members.ts'
 import type { OnSent } from '../../ops/backup/cut-requests.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { CheckupShown } from '../../ops/cluster/checkup.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
 import { asUnread } from '../../ops/findings/program-findings.ts'

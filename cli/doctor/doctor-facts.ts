@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
 import { describeHealth, describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags } from '../options.ts'

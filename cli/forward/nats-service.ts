@@ -1,5 +1,5 @@
 import { credsAuthenticator, headers as newHeaders, type Msg, type NatsConnection } from 'nats'
-import { abortable } from '../../api/client/calls/abort.ts'
+import { abortable } from '../../api/requests/abort.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { natsTls } from '../../bus/nats/nats-tls.ts'
 import { failureOf, type Service, type ServiceTerms } from './service.ts'

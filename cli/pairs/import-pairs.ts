@@ -1,4 +1,4 @@
-import type { StoreError } from '../../api/client/errors.ts'
+import type { StoreError } from '../../api/requests/errors.ts'
 import { isTemporary, type Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { LateChanges } from '../../ops/late-changes.ts'

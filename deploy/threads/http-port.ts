@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { buildHttp, type HttpOptions, renewCertificate } from '../../api/http/http-door.ts'
 import type { HttpSettings } from '../../api/http/settings.ts'
 import type { Bus } from '../../bus/bus.ts'

@@ -2,8 +2,8 @@ import { fault } from '../../model/fault.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import type { ActorAnswer, ActorChanged, ActorOrder, ActorShown } from '../../runtime/inspection/actor-order.ts'
 import type { WatchShown } from '../../runtime/inspection/message-watch.ts'
-import { errorOf } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { errorOf } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { askHost } from '../host-questions.ts'
 
 /** The actor that an answer is about. */

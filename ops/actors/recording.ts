@@ -1,6 +1,6 @@
 import type { HostMessage, ProfilePiece, RecordingState } from '../../actors/membership/host-protocol.ts'
-import { badRequest } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { badRequest } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { filePieces, type PiecedFile } from '../file-pieces.ts'
 import { askHost } from '../host-questions.ts'
 

@@ -2,7 +2,7 @@ import type { HostView } from '../../actors/ring/ring-view.ts'
 import { realWallMs } from '../../bus/real-time.ts'
 import type { AuditNote, AuditQuery } from '../../model/audit/audit-note.ts'
 import { ageOf } from '../age-text.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { valid } from '../../api/request-members.ts'
 import { answered, askHost } from '../host-questions.ts'
 

@@ -1,7 +1,7 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import { classesHash } from '../../actors/ring/key-classes.ts'
 import { printable } from '../../api/wording.ts'
-import { isTemporaryError } from '../../api/client/errors.ts'
+import { isTemporaryError } from '../../api/requests/errors.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { pauseBetween } from '../retries.ts'

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { BadRequest } from '../../api/client/errors.ts'
+import { BadRequest } from '../../api/requests/errors.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { settableProperties } from '../buckets/consistent-bucket.ts'
 import type { CutBegun } from './backup.ts'

@@ -13,8 +13,8 @@ import { emptySiblings, keptBy, mergeBy } from '../../model/versions/siblings.ts
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { askVnode, hostNamed, isReadable, ownersInBothRings } from './backup.ts'
 import { answered } from '../host-questions.ts'
-import { errorOf } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { errorOf } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 
 export interface CutPageQuery {
   readonly partition: number

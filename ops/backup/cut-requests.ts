@@ -1,6 +1,6 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import { damagedParcel, decodeParcel } from '../../actors/vnode/moves/parcel.ts'
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/requests/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'

@@ -2,8 +2,8 @@ import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import type { GroupChanged, GroupName, GroupOrder, GroupsListed } from '../../actors/feed/groups/group-protocol.ts'
 import { groupIdOf, keepsGroups } from '../../actors/feed/groups/group-records.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import { badRequest } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { badRequest } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 
 /*

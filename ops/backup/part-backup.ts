@@ -1,5 +1,5 @@
 import { type KeyClasses, classesHash } from '../../actors/ring/key-classes.ts'
-import { errorOf, isTemporaryError } from '../../api/client/errors.ts'
+import { errorOf, isTemporaryError } from '../../api/requests/errors.ts'
 import { printable } from '../../api/wording.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'

@@ -2,7 +2,7 @@ import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protoc
 import { holdsWrites } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { RestoreMessage } from '../../actors/vnode/deletes/floor-protocol.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { leastW, tryVnode } from './backup.ts'
 import type { CutHistory } from './restore-outcome.ts'

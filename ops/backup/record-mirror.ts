@@ -1,4 +1,4 @@
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { withoutEra } from '../../model/versions/era.ts'
 import { fault } from '../../model/fault.ts'
 import { envelopeOf } from '../../model/jobs/envelope.ts'

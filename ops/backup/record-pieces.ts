@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { isObject } from '../../model/value-checks.ts'

@@ -17,7 +17,7 @@ import { areExcess, rewritten } from './excess-siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
 import { keyRequestMs, type StepCore } from './restore-step.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { deletesAmong } from '../../api/client/values/winning-deletes.ts'
 import { recordIn } from '../../model/jobs/envelope.ts'
 

@@ -1,6 +1,6 @@
 import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { diskSizeOf, usedShareOf, writableBytesOf } from '../../model/load/high-water.ts'
 import { answered, askHost } from '../host-questions.ts'
 import type { RestoredRecord, RestoreOutcome, RestoreRecord } from './restore-outcome.ts'

@@ -1,4 +1,4 @@
-import { errorOf, RateLimited, StorageFull, StoreError } from '../../api/client/errors.ts'
+import { errorOf, RateLimited, StorageFull, StoreError } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

@@ -1,5 +1,5 @@
-import { errorOf } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { errorOf } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 

@@ -1,4 +1,4 @@
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { groupedBy } from '../../model/grouping.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'

@@ -3,7 +3,7 @@ import type { OwedListed } from '../../actors/coordinator/datacenters/adopt-prot
 import { isLost } from '../../actors/ring/gained-partitions.ts'
 import { holdsWrites } from '../../actors/ring/participants.ts'
 import { coordinatorAddressOf, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { refTo } from '../../bus/bus.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
 import { answered } from '../host-questions.ts'

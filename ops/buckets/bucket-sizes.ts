@@ -6,8 +6,8 @@ import { refTo } from '../../bus/bus.ts'
 import { performance } from '../../bus/real-time.ts'
 import { isReservedBucket, type Key } from '../../model/key.ts'
 import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 
 /** The size of a bucket. Each key counts once, however many replicas it has. */
 export interface BucketSize {

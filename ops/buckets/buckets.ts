@@ -22,8 +22,8 @@ import {
   wireOfTypes,
   wireSpoken
 } from '../../model/wire-version.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { badRequest, errorOf } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { hasKeys } from '../../api/listing/bucket-contents.ts'
 import { answered } from '../host-questions.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'

@@ -7,8 +7,8 @@ import { keyOfText } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { distanceMs } from '../../model/ring/datacenter.ts'
 import { wireOfVotes, wireSpoken } from '../../model/wire-version.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 
 /**
  * Why a bucket cannot be made consistent now. Every host has to learn of the change: a host that missed it would still accept

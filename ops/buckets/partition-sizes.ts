@@ -2,8 +2,8 @@ import { refTo } from '../../bus/bus.ts'
 import { type BucketTable, keyClassesOf } from '../../actors/ring/bucket-table.ts'
 import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 
 /** Data held by one replica of a partition. */
 export interface PartitionSize {

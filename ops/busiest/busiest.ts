@@ -4,7 +4,7 @@ import { type Load, loadOf } from '../../model/busiest/load-counts.ts'
 import { type BusyName, type BusyNames, joinedNames } from '../../model/busiest/load-history.ts'
 import { bucketOf, type Key, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { textOfKey } from '../../api/key-text.ts'
 import { answered, askHost } from '../host-questions.ts'
 

@@ -1,8 +1,8 @@
 import type { ClocksReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { isClockApart } from '../../model/membership/clock-offset.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 
 /** The wall clock of one host, as `/api/v1/cluster` shows it. */
 export interface ClockShown {

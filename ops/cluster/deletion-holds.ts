@@ -1,7 +1,7 @@
 import { floorAgentName } from '../../actors/repair/floors/floor-agent-protocol.ts'
 import type { HoldsListed } from '../../actors/repair/hold-protocol.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type DeletionHold, type HoldCause, joinHolds } from '../../model/deletes/hold.ts'

@@ -8,8 +8,8 @@ import { probeKeyOf } from '../../model/probe-key.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Counter, durationBounds, type Histogram, type Metrics } from '../../runtime/metrics/metrics.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { hasQuorum, quorumIn } from './ring-quorum.ts'
 
 /**

@@ -6,8 +6,8 @@ import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf }
 import { refTo, addressOf, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { bucketOf, type Key, keyBytesOf } from '../../model/key.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
-import { badRequest, StoreError } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { badRequest, StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { surveyRoots, unmatchedIn } from '../datacenters/root-survey.ts'
 
 /** The writes that one datacenter still owes another. */

@@ -4,8 +4,8 @@ import { ownersOfAll } from '../../actors/ring/floor-owners.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { TreeReply, TreeRoot } from '../../actors/vnode/repair/merkle-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { refTo } from '../../bus/bus.ts'
 
 /** The root of one tree at each of its owners; the hash is undefined if the owner did not tell it in time. */

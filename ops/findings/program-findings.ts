@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { wireOfJobStates, wireRange } from '../../model/wire-version.ts'
 import type { GroupShown, GroupsShown } from '../groups/groups.ts'

@@ -1,5 +1,5 @@
 import type { HistoryShown } from '../../model/history/figure-history.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { askHost } from '../host-questions.ts'
 
 /** Figures of a host over time, as `/api/v1/history` shows it. */

@@ -1,6 +1,6 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { together } from '../../api/client/calls/batch.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { recordIn, targetOf } from '../../model/jobs/envelope.ts'
 import type { JobRecords, KnownRecord } from '../../api/jobs/job-records.ts'
 import { textOfKey } from '../../api/key-text.ts'

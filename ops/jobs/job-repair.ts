@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { CutRequests } from '../backup/cut-requests.ts'
 import { withRetries } from '../retries.ts'

@@ -1,5 +1,5 @@
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { timeOf } from '../../model/jobs/job-pointer.ts'
 import { jobAt, stateOf } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'

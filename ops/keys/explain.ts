@@ -5,8 +5,8 @@ import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 
 type Inspected = Extract<VnodeReply, { kind: 'inspected' }>
 

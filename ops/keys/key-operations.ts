@@ -1,5 +1,5 @@
 import { limits } from '../../model/limits.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import { keyBytesOf, keyEncodings, textOfKey } from '../../api/key-text.ts'
 import { keysPerPageDefault, listingLevels } from '../../api/listing/listing-query.ts'
 import { oneOf } from '../../api/request-options.ts'

@@ -1,6 +1,6 @@
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { together } from '../../api/client/calls/batch.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import type { ListingPage } from '../../api/listing/listing-page.ts'
 import type { ListingQuery } from '../../api/listing/listing-query.ts'
 import { readingOf } from '../../api/reading.ts'

@@ -1,7 +1,7 @@
 import { limits } from '../../model/limits.ts'
 import { configuredLevel, type LogLevel, logLevels } from '../../model/log/log-level.ts'
 import { type LogPart, logParts } from '../../model/log/log-part.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import { operation } from '../operation.ts'
 import { type Parameter, parameter, takingNumbers } from '../parameter.ts'
 import { textOf } from '../../api/request-members.ts'

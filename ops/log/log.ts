@@ -6,7 +6,7 @@ import type { LogLine, LogQuery } from '../../model/log/log-line.ts'
 import type { LogPart } from '../../model/log/log-part.ts'
 import { changeLogLevels, levelsChangeOf, type LogLevelsShown, noLevels } from './log-levels.ts'
 import { ageOf } from '../age-text.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { valid } from '../../api/request-members.ts'
 import { answered, askHost } from '../host-questions.ts'
 

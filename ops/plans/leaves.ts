@@ -1,5 +1,5 @@
 import type { PlanReply } from '../../actors/membership/gossip-protocol.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { planIn } from '../../model/moves/plan.ts'

@@ -1,6 +1,6 @@
 import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { arrivalOf, hasCopied } from '../../model/moves/ring-change.ts'
 import { answered } from '../host-questions.ts'

@@ -1,6 +1,6 @@
 import type { ChangeOrder } from '../../actors/membership/gossip-protocol.ts'
 import { limits } from '../../model/limits.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import type { Admin } from '../admin.ts'
 import { operation, type Route, route } from '../operation.ts'
 import { ignoreRoom, type Parameter, parameter } from '../parameter.ts'

@@ -1,5 +1,5 @@
 import type { HostMessage, ProfilePiece, ProfileState } from '../../actors/membership/host-protocol.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { filePieces, type PiecedFile } from '../file-pieces.ts'
 import { askHost } from '../host-questions.ts'
 

@@ -3,7 +3,7 @@ import type { ProbesReach, ReachedMember } from '../../actors/membership/reach-p
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { limits } from '../../model/limits.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
-import type { StoreCore } from '../../api/client/store-core.ts'
+import type { StoreCore } from '../../api/requests/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
 
 /** State of one kind of connection, and since when. */

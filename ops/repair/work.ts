@@ -2,8 +2,8 @@ import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import type { WorkItem, WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { wireOfAll, wireOfDatacenterRepairs } from '../../model/wire-version.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 
 const repairKinds: readonly WorkItem['kind'][] = ['exchange', 'handoff']
 

@@ -1,6 +1,6 @@
 import { grantTexts } from '../../model/access/access.ts'
 import { type Role, roles } from '../../model/access/role.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import { nextCursor, pageOf } from '../list-page.ts'
 import { httpOperation, operation } from '../operation.ts'
 import { type Call, type Parameter, pageCursor, parameter } from '../parameter.ts'

@@ -1,5 +1,5 @@
 import type { ChangeFeed, ChangesOptions } from '../../api/client/feeds/change-feed.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { Random } from '../../runtime/random.ts'
 import { type CallCheck, callText } from './call-check.ts'
 import { ClientProcess } from '../programs/client-process.ts'

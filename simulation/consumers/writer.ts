@@ -1,5 +1,5 @@
 import type { Bucket } from '../../api/client/bucket.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { ClientProcess } from '../programs/client-process.ts'
 import { type ConsumerWorld, followedBucket } from './consumer-world.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { readingOf } from '../../api/client/values/found.ts'
 import { recordOrValueIn } from '../../model/jobs/envelope.ts'
 import type { JobBucket } from '../../api/jobs/job-bucket.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { bucketOf, keyText } from '../../model/key.ts'
 import { BackupRun } from '../../ops/backup/backup-run.ts'
 import { type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { keyOfText } from '../../model/key.ts'
 import { type HealthReason, servesAllKeys } from '../../ops/findings/health-table.ts'
 import type { Operator } from './operator.ts'

@@ -4,7 +4,7 @@ import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { readingOf } from '../../api/client/values/found.ts'
 import { Store } from '../../api/client/store.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'

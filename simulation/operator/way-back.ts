@@ -1,5 +1,5 @@
 import { participantsOf, takesPart } from '../../actors/ring/participants.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { hintsOnDisk } from '../checks/hint-check.ts'
 import { disagreements, resizingBuckets } from '../checks/replica-check.ts'

@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { pick } from '../operator/act.ts'
 import { ClientProcess } from '../programs/client-process.ts'

@@ -1,5 +1,5 @@
 import { setImmediate as promisesContinued } from 'node:timers/promises'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { BrokenInvariant } from '../../model/assertion.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'

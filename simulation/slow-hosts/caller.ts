@@ -1,4 +1,4 @@
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/requests/errors.ts'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../api/client/locks/lock-claim.ts'
 import type { Fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'

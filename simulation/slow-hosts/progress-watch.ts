@@ -1,4 +1,4 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { ProgramWorld } from '../programs/program-world.ts'
 import { promised } from './slow-scenario.ts'
 

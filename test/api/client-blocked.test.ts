@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PauseWatch, timeoutAfter } from '../../api/client/requests/blocked-time.ts'
+import { PauseWatch, timeoutAfter } from '../../api/requests/blocked-time.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'

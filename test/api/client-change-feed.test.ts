@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import { ChangeFeed, type ChangesOptions } from '../../api/client/feeds/change-feed.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/requests/errors.ts'
 import type { FeedCore } from '../../api/client/feeds/feed-reader.ts'
 import { anyValue } from '../../api/client/values/value-codec.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'

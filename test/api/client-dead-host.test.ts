@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Message, threadAddressOf } from '../../bus/bus.ts'
-import { HedgeDelay } from '../../api/client/requests/retry-policy.ts'
+import { HedgeDelay } from '../../api/requests/retry-policy.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { fits } from '../patterns.ts'

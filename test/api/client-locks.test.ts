@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../api/client/locks/lock-claim.ts'
-import { BadRequest, PreconditionFailed, Timeout, Unavailable } from '../../api/client/errors.ts'
+import { BadRequest, PreconditionFailed, Timeout, Unavailable } from '../../api/requests/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { shownContext, shownDigest, shownRecord } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { rejectsWith } from '../patterns.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Got, StoreRequest, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import * as errors from '../../api/client/errors.ts'
+import * as errors from '../../api/requests/errors.ts'
 import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { SessionMemory } from '../../api/client/calls/session-memory.ts'
 import { emptyContext, withCounter } from '../../model/causal-context.ts'

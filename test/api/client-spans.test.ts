@@ -1,6 +1,6 @@
 import { context, type Span, type SpanOptions, trace, type TracerProvider } from '@opentelemetry/api'
 import t from 'tap'
-import { beginClientSpan } from '../../api/client/requests/client-spans.ts'
+import { beginClientSpan } from '../../api/requests/client-spans.ts'
 import { keyOfText } from '../../model/key.ts'
 import { fault } from '../../model/fault.ts'
 import { fits } from '../patterns.ts'

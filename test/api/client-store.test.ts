@@ -1,5 +1,5 @@
 import t from 'tap'
-import * as errors from '../../api/client/errors.ts'
+import * as errors from '../../api/requests/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import fc from '../properties.ts'
 import { fits, including, rejectsWith, throwsWith } from '../patterns.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
-import * as errors from '../../api/client/errors.ts'
+import * as errors from '../../api/requests/errors.ts'
 import { Store } from '../../api/client/store.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'

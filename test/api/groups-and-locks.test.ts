@@ -1,7 +1,7 @@
 import t from 'tap'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
-import { BadRequest } from '../../api/client/errors.ts'
+import { BadRequest } from '../../api/requests/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
 import { fenceOf } from '../../model/consistent/lock-holder.ts'

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import type { StoreError } from '../../api/client/errors.ts'
+import type { StoreError } from '../../api/requests/errors.ts'
 import { JobIntake, placesMin, probes, waitingMax } from '../../api/jobs/job-intake.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { fault } from '../../model/fault.ts'

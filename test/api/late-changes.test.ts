@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
-import { ConnectionLost, errorOf } from '../../api/client/errors.ts'
+import { ConnectionLost, errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type Administered, CutRequests } from '../../ops/backup/cut-requests.ts'

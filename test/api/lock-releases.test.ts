@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ClusterConnection } from '../../api/client/connection/cluster-connection.ts'
 import { ReleaseWatches, watchedLocksMax } from '../../api/client/locks/release-watches.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import type { StoreEvent, WatchTerms } from '../../api/client/watches/watch.ts'
 import { until } from '../../bench/targets/waiting.ts'

@@ -5,7 +5,7 @@ import { ClusterConnection } from '../../api/client/connection/cluster-connectio
 import { EventLedger } from '../../api/client/watches/event-ledger.ts'
 import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { ServerConnection } from '../../api/client/connection/server-connection.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import type { StoreWatch, WatchOptions } from '../../api/client/watches/watch.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { natsRig } from './nats-rig.ts'

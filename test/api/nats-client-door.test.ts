@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { Got, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { wireCodecs } from '../../actors/wire.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { ClientDoor } from '../../api/nats/client-door.ts'
 import {
   refTo,

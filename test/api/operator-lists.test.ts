@@ -1,5 +1,5 @@
 import t from 'tap'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import { badRequest, errorOf } from '../../api/requests/errors.ts'
 import { wholeList } from '../../api/client/admin/whole-list.ts'
 import { tableOf } from '../../cli/text/table.ts'
 import type { TextSink } from '../../cli/terminal.ts'

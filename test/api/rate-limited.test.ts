@@ -1,5 +1,5 @@
 import t from 'tap'
-import * as errors from '../../api/client/errors.ts'
+import * as errors from '../../api/requests/errors.ts'
 import { emptyContext } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { RatePace, refusedMsMax } from '../../ops/retries.ts'
 import { pause } from '../../runtime/time/clock.ts'

@@ -1,8 +1,8 @@
 // test: slow
 import t from 'tap'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import type { KeyStore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import type { KeyStore } from '../../api/requests/store-core.ts'
 import { SessionStore } from '../../api/session/session-store.ts'
 import { keyOfText } from '../../model/key.ts'
 import { Session } from '../../model/session/session.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import { type KeyStore, StoreCore } from '../../api/client/store-core.ts'
+import { type KeyStore, StoreCore } from '../../api/requests/store-core.ts'
 import { addressOf, type Envelope, hostOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { merge, type Siblings } from '../../model/versions/siblings.ts'

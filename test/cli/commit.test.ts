@@ -1,5 +1,5 @@
 import t from 'tap'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'

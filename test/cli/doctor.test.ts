@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'

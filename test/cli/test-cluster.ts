@@ -1,4 +1,4 @@
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import type { Found, NewPair, RequestOptions, Stored } from '../../cli/connection/cluster.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'
 import type { SilentHost } from '../../cli/text/silent-host.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { BusiestOfHosts, BusyClient } from '../../ops/busiest/busiest.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import type { Screen } from '../../cli/text/screen.ts'
 import { fault } from '../../model/fault.ts'
 import { FigureHistory } from '../../model/history/figure-history.ts'

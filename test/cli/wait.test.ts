@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault, type FaultCode } from '../../model/fault.ts'
 import type { BucketNeeds, PendingHints } from '../../ops/cluster/checkup.ts'
 import type { HealthReason } from '../../ops/findings/health-table.ts'

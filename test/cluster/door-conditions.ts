@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { fits } from '../patterns.ts'

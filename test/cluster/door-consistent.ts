@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import { KeyExists, PreconditionFailed } from '../../api/client/errors.ts'
+import { KeyExists, PreconditionFailed } from '../../api/requests/errors.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'

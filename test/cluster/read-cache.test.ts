@@ -1,7 +1,7 @@
 // test: own process, seconds 300
 import t, { type Test } from 'tap'
 import type { Bucket } from '../../api/client/bucket.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { type OpenOptions, openSettings } from '../../deploy/embedded/open-options.ts'
 import { openStore } from '../../deploy/embedded/open-store.ts'

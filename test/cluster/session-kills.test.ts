@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import SessionStore from '../../api/adapters/express-session.ts'
 import { connect } from '../../api/client/client.ts'
-import { isTemporaryError } from '../../api/client/errors.ts'
+import { isTemporaryError } from '../../api/requests/errors.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { inject, startCluster } from './cluster-rig.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, inject, startCluster } from './cluster-rig.ts'

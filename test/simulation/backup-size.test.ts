@@ -1,6 +1,6 @@
 // test: slow, own process, seconds 300
 import t, { type Test } from 'tap'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyInPartition } from '../../model/key.ts'
 import { merge } from '../../model/versions/siblings.ts'

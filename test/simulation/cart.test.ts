@@ -1,6 +1,6 @@
 // test: quick
 import t from 'tap'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { Store } from '../../api/client/store.ts'
 import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { threadAddressOf } from '../../bus/bus.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FeedReader } from '../../api/client/feeds/feed-reader.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { type Buckets, listPage } from '../../api/listing/listing-page.ts'
 import type { ListingQuery } from '../../api/listing/listing-query.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ClocksReply } from '../../actors/membership/gossip-protocol.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { clocksShown } from '../../ops/cluster/clock-offsets.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { clockOffsetMsMax, isClockApart } from '../../model/membership/clock-offset.ts'

@@ -1,7 +1,7 @@
 // test: slow
 import t from 'tap'
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'

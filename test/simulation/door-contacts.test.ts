@@ -1,6 +1,6 @@
 import t from 'tap'
-import { contactMs } from '../../api/client/requests/contacts.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { contactMs } from '../../api/requests/contacts.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { decodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { RangeRead } from '../../actors/vnode/scans/range-protocol.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { envelopeOf } from '../../model/jobs/envelope.ts'
 import { pointerAt } from '../../model/jobs/job-pointer.ts'

@@ -4,7 +4,7 @@ import type { GroupsListed, GroupStatus } from '../../actors/feed/groups/group-p
 import type { ChangesOptions } from '../../api/client/feeds/change-feed.ts'
 import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { Store } from '../../api/client/store.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { meetingPlace } from '../../api/feed-place.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { pause } from '../../runtime/time/clock.ts'

@@ -1,7 +1,7 @@
 // test: slow
 import t from 'tap'
 import { readinessOf } from '../../ops/cluster/readiness.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { HostProbe, probeTerms } from '../../ops/cluster/host-probe.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { systemKeysEnd } from '../../model/key.ts'

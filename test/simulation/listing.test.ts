@@ -1,5 +1,5 @@
 import t from 'tap'
-import { StoreError } from '../../api/client/errors.ts'
+import { StoreError } from '../../api/requests/errors.ts'
 import type { PropertyChanges } from '../../model/bucket-properties.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { Site } from '../../simulation/operator/site.ts'

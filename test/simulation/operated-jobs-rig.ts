@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { envelopeOf } from '../../model/jobs/envelope.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'

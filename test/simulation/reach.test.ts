@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { DescribeReach, ReachReply } from '../../actors/membership/reach-protocol.ts'
-import { StoreCore, type WithoutReplyTo } from '../../api/client/store-core.ts'
+import { StoreCore, type WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 import { fits } from '../patterns.ts'

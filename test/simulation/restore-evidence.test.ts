@@ -1,7 +1,7 @@
 // test: slow
 import t, { type Test } from 'tap'
 import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/requests/errors.ts'
 import { fault } from '../../model/fault.ts'
 import type { MachineSnapshot } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../patterns.ts'

@@ -1,7 +1,7 @@
 // test: slow
 import t from 'tap'
-import { StoreError } from '../../api/client/errors.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { datacenterOf } from '../../api/session/session-read.ts'
 import { SessionStore } from '../../api/session/session-store.ts'
 import { threadAddressOf } from '../../bus/bus.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { askHost } from '../../ops/host-questions.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'

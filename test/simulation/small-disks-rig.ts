@@ -1,4 +1,4 @@
-import type { StoreError } from '../../api/client/errors.ts'
+import type { StoreError } from '../../api/requests/errors.ts'
 import type { HealthReason } from '../../ops/findings/health-table.ts'
 import type { SimulatedCluster, SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { refusalOf } from '../../simulation/operator/room-probe.ts'

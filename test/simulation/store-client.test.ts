@@ -1,8 +1,8 @@
 // test: slow
 import t from 'tap'
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
-import { StoreCore } from '../../api/client/store-core.ts'
+import { StoreError } from '../../api/requests/errors.ts'
+import { StoreCore } from '../../api/requests/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'

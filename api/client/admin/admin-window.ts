@@ -1,9 +1,9 @@
 import { closedDetail, fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
-import { abortError, checkAbort, onAbort } from '../calls/abort.ts'
-import { timeoutAfter } from '../requests/blocked-time.ts'
-import { errorOf } from '../errors.ts'
+import { abortError, checkAbort, onAbort } from '../../requests/abort.ts'
+import { timeoutAfter } from '../../requests/blocked-time.ts'
+import { errorOf } from '../../requests/errors.ts'
 
 /** A host takes 256 admin requests at once, and each of its threads 128 long listings. */
 const places = 64

@@ -1,4 +1,4 @@
-import type { AbortOptions } from '../calls/abort.ts'
+import type { AbortOptions } from '../../requests/abort.ts'
 
 export interface BackupOptions extends AbortOptions {
   /** Whether to read and write only what has changed since the latest cut in the directory. Default false. */

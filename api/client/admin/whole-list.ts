@@ -1,4 +1,4 @@
-import { StoreError } from '../errors.ts'
+import { StoreError } from '../../requests/errors.ts'
 
 type Members = Readonly<Record<string, unknown>>
 

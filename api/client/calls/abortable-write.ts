@@ -1,6 +1,6 @@
-import { abortable, checkAbort } from './abort.ts'
-import { StoreError } from '../errors.ts'
-import type { AbortableCall, KeyStore } from '../store-core.ts'
+import { abortable, checkAbort } from '../../requests/abort.ts'
+import { StoreError } from '../../requests/errors.ts'
+import type { AbortableCall, KeyStore } from '../../requests/store-core.ts'
 
 /**
  * As `abortable`, for work that writes keys. It gets a store that sends no request after the abort. A write in flight is left to

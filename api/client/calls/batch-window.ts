@@ -1,4 +1,4 @@
-import { AbortError, StoreError } from '../errors.ts'
+import { AbortError, StoreError } from '../../requests/errors.ts'
 
 const stalledCodes: readonly string[] = ['timeout', 'unavailable', 'quorum_unavailable', 'overloaded']
 

@@ -1,5 +1,5 @@
 import type { AppliedValue, ApplyOptions, ValueOperation } from './apply-operation.ts'
-import { badRequest, type StoreError } from '../errors.ts'
+import { badRequest, type StoreError } from '../../requests/errors.ts'
 import type { Found, Stored } from '../values/found.ts'
 import {
   checkNames,

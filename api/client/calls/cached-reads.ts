@@ -1,6 +1,6 @@
 import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { Key } from '../../../model/key.ts'
-import type { StoreCore } from '../store-core.ts'
+import type { StoreCore } from '../../requests/store-core.ts'
 
 /** For how long reads may be answered without a turn of the event loop. A loop of gets must not hold back timers and renewals. */
 const turnMsMax = 2

@@ -1,7 +1,7 @@
 import type { AsyncResource } from 'node:async_hooks'
 import type { Key } from '../../../model/key.ts'
 import type { BatchWindow } from './batch-window.ts'
-import { Waiting } from '../requests/timeout-wheel.ts'
+import { Waiting } from '../../requests/timeout-wheel.ts'
 
 /**
  * Which neighbours on its key a call may run beside.

@@ -6,10 +6,10 @@ import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
 import { IdTable } from '../../../runtime/id-table.ts'
 import { type BatchWindow, isStall } from './batch-window.ts'
-import { AbortError, errorOf } from '../errors.ts'
+import { AbortError, errorOf } from '../../requests/errors.ts'
 import { type BeforeClears, type Callback, type CallKind, KeyCall, KeyLine, type ReadOrder, waitsFor } from './key-line.ts'
-import type { StoreCore } from '../store-core.ts'
-import { TimeoutWheel } from '../requests/timeout-wheel.ts'
+import type { StoreCore } from '../../requests/store-core.ts'
+import { TimeoutWheel } from '../../requests/timeout-wheel.ts'
 
 /** A call on all keys with a prefix. */
 interface Clear {

@@ -9,7 +9,7 @@ import { fault } from '../../../model/fault.ts'
 import { userInPem } from '../../access/certificate-user.ts'
 import type { ClientSettings } from '../client-options.ts'
 import { connectError } from './cluster-connection.ts'
-import { errorOf, type StoreError } from '../errors.ts'
+import { errorOf, type StoreError } from '../../requests/errors.ts'
 
 /** Minimum time that each server or host gets to answer, even if that is more than its share of `connectTimeoutMs`. */
 const answerMsMin = 5_000

@@ -2,7 +2,7 @@ import { type ApplicationConnection, inboxPrefixOf, type NatsLogin } from '../..
 import { inboxPrefixCharactersMax, isInboxPrefix } from '../../../bus/subjects/subject.ts'
 import { replySubject } from '../../../bus/subjects/user-subject.ts'
 import { loginOf, userOf } from '../../../model/access/user-token.ts'
-import { badRequest } from '../errors.ts'
+import { badRequest } from '../../requests/errors.ts'
 import { bad } from '../operation-options.ts'
 
 /** User name that is sent with the cluster's token as its password. The cluster's users log in under their own names. */

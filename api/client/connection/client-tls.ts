@@ -5,7 +5,7 @@ import { createSecureContext } from 'node:tls'
 import type { TlsMaterial } from '../../../bus/nats/nats-tls.ts'
 import { performance, realWallMs } from '../../../bus/real-time.ts'
 import { pemOfText, textOfFileBytes } from '../../file-text.ts'
-import { badRequest } from '../errors.ts'
+import { badRequest } from '../../requests/errors.ts'
 import { bad } from '../operation-options.ts'
 
 /** How the client verifies servers, and identifies itself to them. Certificates and keys are PEM, as texts or in files. */

@@ -1,9 +1,9 @@
 import { closedDetail, fault } from '../../../model/fault.ts'
 import { betterReading, type ClockReading, clockReading } from '../../../model/membership/clock-offset.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
-import { abortable } from '../calls/abort.ts'
-import { errorOf, type StoreError } from '../errors.ts'
-import { timeoutAfter } from '../requests/blocked-time.ts'
+import { abortable } from '../../requests/abort.ts'
+import { errorOf, type StoreError } from '../../requests/errors.ts'
+import { timeoutAfter } from '../../requests/blocked-time.ts'
 
 /** The client's wall clock has jumped if it moves this far against its monotonic clock. */
 const jumpMsMin = 1_000

@@ -5,7 +5,7 @@ import { fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
 import { textOfBytes } from '../../json-value.ts'
-import { errorOf, type StoreError } from '../errors.ts'
+import { errorOf, type StoreError } from '../../requests/errors.ts'
 
 /** Interval of routine refreshes of the ring. It is shorter while a host does not serve, so that its return is noticed. */
 const routineIntervalMs = 15_000

@@ -8,8 +8,8 @@ import { realWallMs } from '../../../bus/real-time.ts'
 import { SilenceWatch } from '../../../bus/nats/silence-watch.ts'
 import { fault } from '../../../model/fault.ts'
 import { systemClock } from '../../../runtime/time/system-clock.ts'
-import { errorOf } from '../errors.ts'
-import { timeoutAfter } from '../requests/blocked-time.ts'
+import { errorOf } from '../../requests/errors.ts'
+import { timeoutAfter } from '../../requests/blocked-time.ts'
 import { withHeaders } from '../../../bus/nats/nats-wire.ts'
 
 export interface ServerCredentials extends NatsLogin {

@@ -5,7 +5,7 @@ import { lingering, propagation } from '../../../bus/nats/server-waits.ts'
 import { clearTimeout, performance, setTimeout, wait } from '../../../bus/real-time.ts'
 import { greetingServers, tlsFor } from '../../../bus/nats/server-search.ts'
 import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
-import { errorOf } from '../errors.ts'
+import { errorOf } from '../../requests/errors.ts'
 import { expiryText, warnOfCertificate } from './client-tls.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'
 

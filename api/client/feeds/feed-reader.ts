@@ -8,9 +8,9 @@ import { limits } from '../../../model/limits.ts'
 import { wireOfAll, wireOfSkippedNumbers } from '../../../model/wire-version.ts'
 import { pause } from '../../../runtime/time/clock.ts'
 import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../../feed-place.ts'
-import { errorOf, StoreError } from '../errors.ts'
+import { errorOf, StoreError } from '../../requests/errors.ts'
 import { noProgress, type Progress, workMs } from './member-loan.ts'
-import type { StoreCore } from '../store-core.ts'
+import type { StoreCore } from '../../requests/store-core.ts'
 
 /** The part of a client's cluster connection that a feed reader needs. */
 export type FeedCore = Pick<StoreCore, 'ask' | 'clock' | 'isClosed' | 'routes' | 'view'>

@@ -1,4 +1,4 @@
-import { badRequest } from '../errors.ts'
+import { badRequest } from '../../requests/errors.ts'
 
 /*
  * JSON writes `{}` for an object that keeps its content elsewhere than in its members, such as a Promise, a Set or a Blob.

@@ -1,6 +1,6 @@
 import { clearTimeout, setTimeout } from '../../../bus/real-time.ts'
 import type { JobPool } from '../../../runtime/threads/job-pool.ts'
-import { badRequest } from '../errors.ts'
+import { badRequest } from '../../requests/errors.ts'
 import { lazily } from '../../../runtime/descriptors.ts'
 
 const loadJobPool = lazily(() => import('../../../runtime/threads/job-pool.ts'), 'fewModules')

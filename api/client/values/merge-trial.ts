@@ -1,4 +1,4 @@
-import type { AbortOptions } from '../calls/abort.ts'
+import type { AbortOptions } from '../../requests/abort.ts'
 import type { MergeCalls, MergeSource } from './merge-function.ts'
 import type { StoreKey } from './store-key.ts'
 

@@ -1,5 +1,5 @@
 import { resolverNameFault } from '../../../model/bucket-properties.ts'
-import { errorOf, type StoreError } from '../errors.ts'
+import { errorOf, type StoreError } from '../../requests/errors.ts'
 import type { Found } from './found.ts'
 import { checkSource, MergeCalls, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
 import { mergedVersion } from './merged-expiry.ts'

@@ -1,5 +1,5 @@
 import { keyFault, keyOf, keyOfText, type Key } from '../../../model/key.ts'
-import { badRequest, errorOf } from '../errors.ts'
+import { badRequest, errorOf } from '../../requests/errors.ts'
 
 /** Text, whose UTF-8 bytes are the key, or any bytes. */
 export type StoreKey = string | Uint8Array

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { markedText } from '../../file-text.ts'
 import { changedNumberIn, mayRound, parseWithBigints, roundedNumbersOf, stringifyWithBigints } from '../../json-numbers.ts'
 import { textOfBytes, jsonType, bytesType, jsonTypes, textTypes } from '../../json-value.ts'
-import { badRequest } from '../errors.ts'
+import { badRequest } from '../../requests/errors.ts'
 import { checkContent, warnOfLostMembers } from './lost-content.ts'
 
 /** Converts a bucket's values to bytes and back. */

@@ -4,7 +4,7 @@ import { isErased } from '../../../model/deletes/erasure.ts'
 import type { Sibling } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
 import { isPlainVersion } from '../../../model/versions/version-family.ts'
-import { StoreError } from '../errors.ts'
+import { StoreError } from '../../requests/errors.ts'
 import type { Reading } from './found.ts'
 
 /*

@@ -1,6 +1,6 @@
 import { fault } from '../../../model/fault.ts'
-import { abortError, onAbort } from '../calls/abort.ts'
-import { errorOf } from '../errors.ts'
+import { abortError, onAbort } from '../../requests/abort.ts'
+import { errorOf } from '../../requests/errors.ts'
 
 /**
  * A bounded queue of events between their producers and one reading loop. A reader that is too slow gets an error, instead of

@@ -8,9 +8,9 @@ import { limits } from '../../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../../runtime/actor.ts'
 import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
 import { textOfKey } from '../../key-text.ts'
-import { errorOf } from '../errors.ts'
+import { errorOf } from '../../requests/errors.ts'
 import { EventQueue } from './event-queue.ts'
-import type { StoreCore } from '../store-core.ts'
+import type { StoreCore } from '../../requests/store-core.ts'
 import { callBack, type StoreEvent, type WatchOptions, type WatchTerms } from './watch.ts'
 
 /** Interval at which the relays are asked while there are watches, in milliseconds. */

@@ -1,6 +1,6 @@
 import { queueMicrotask } from '../../../bus/real-time.ts'
 import { textOfBytes } from '../../json-value.ts'
-import type { AbortOptions } from '../calls/abort.ts'
+import type { AbortOptions } from '../../requests/abort.ts'
 import type { StoreKey } from '../values/store-key.ts'
 
 /** An accepted write, as its event describes it. */

@@ -1,5 +1,5 @@
 import { adminAnswer } from '../../../ops/admin-requests.ts'
-import { StoreError } from '../../../api/client/errors.ts'
+import { StoreError } from '../../../api/requests/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
 import { noProgress } from '../../../actors/repair/erasure/clear-progress.ts'
 import { progressOf } from '../../../ops/buckets/clears.ts'

@@ -1,5 +1,5 @@
 import { equal } from 'node:assert/strict'
-import { StoreError } from '../../../api/client/errors.ts'
+import { StoreError } from '../../../api/requests/errors.ts'
 import { jobRequestOf } from '../../../api/jobs/job-request.ts'
 import { failureIn } from '../../../cli/forward/nats-service.ts'
 import { serviceAddressOf } from '../../../cli/forward/service.ts'

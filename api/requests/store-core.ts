@@ -24,12 +24,12 @@ import { lockBucket, positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { bytesType } from '../json-value.ts'
-import { abortError, onAbort } from './calls/abort.ts'
-import { type AttemptFigures, Attempts, type AttemptsOptions } from './requests/attempts.ts'
-import type { ClientSpan } from './requests/client-spans.ts'
+import { abortError, onAbort } from './abort.ts'
+import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
+import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
-import { type Answer, Request } from './requests/request.ts'
-import type { Routes } from './requests/routes.ts'
+import { type Answer, Request } from './request.ts'
+import type { Routes } from './routes.ts'
 
 /** Most subscriptions of `listen`. */
 const listenersMax = 1024

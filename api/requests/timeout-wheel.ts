@@ -1,4 +1,4 @@
-import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 
 /** Width of a slot in milliseconds, which is how late a deadline may fire. */
 const slotMs = 8

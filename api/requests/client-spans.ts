@@ -1,8 +1,8 @@
 import { context, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
-import type { StoreRequest } from '../../../actors/coordinator/coordinator-protocol.ts'
-import { bucketOf } from '../../../model/key.ts'
-import { isSampled, parseTraceparent, traceparentOf } from '../../../runtime/tracing/trace-context.ts'
-import { StoreError } from '../errors.ts'
+import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import { bucketOf } from '../../model/key.ts'
+import { isSampled, parseTraceparent, traceparentOf } from '../../runtime/tracing/trace-context.ts'
+import { StoreError } from './errors.ts'
 
 /** The client's span for a request. */
 export interface ClientSpan {

@@ -1,5 +1,5 @@
-import { hostNamed, type RingView } from '../../../actors/ring/ring-view.ts'
-import { groupedBy } from '../../../model/grouping.ts'
+import { hostNamed, type RingView } from '../../actors/ring/ring-view.ts'
+import { groupedBy } from '../../model/grouping.ts'
 
 /**
  * How long a door keeps its contacts. Higher: the load of a single busy door takes longer to even out. Lower: the hosts' clocks

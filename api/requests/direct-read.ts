@@ -1,6 +1,6 @@
-import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
-import type { Peeked } from '../../../actors/vnode/peek-protocol.ts'
-import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { CoordinatorHandle } from './routes.ts'
 
 /**

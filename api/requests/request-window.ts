@@ -1,5 +1,5 @@
-import { assert } from '../../../model/assertion.ts'
-import { limits } from '../../../model/limits.ts'
+import { assert } from '../../model/assertion.ts'
+import { limits } from '../../model/limits.ts'
 
 /** Places of a window at first. Higher: fuller batches. Lower: shorter queues at the hosts, in which renewals wait too. */
 const placesAtFirst = 1_024

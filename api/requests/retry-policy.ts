@@ -1,8 +1,8 @@
-import type { Refused } from '../../../actors/coordinator/coordinator-protocol.ts'
-import { ReplyTimes } from '../../../actors/coordinator/reply-times.ts'
-import type { UndeliveredReason } from '../../../bus/bus.ts'
-import { backoffMs } from '../../../model/backoff.ts'
-import type { FaultCode } from '../../../model/fault.ts'
+import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
+import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
+import type { UndeliveredReason } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
+import type { FaultCode } from '../../model/fault.ts'
 
 /*
  * Whether and when a request is sent again, at every door. An attempt is repeated only if it certainly had no effect, so a write

@@ -1,5 +1,5 @@
-import { fault } from '../../../model/fault.ts'
-import { AbortError, badRequest, type StoreError } from '../errors.ts'
+import { fault } from '../../model/fault.ts'
+import { AbortError, badRequest, type StoreError } from './errors.ts'
 
 export interface AbortOptions {
   /** Ends the call with an `AbortError`. For a write, its `outcome` says whether the write may have happened. */

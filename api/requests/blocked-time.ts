@@ -1,4 +1,4 @@
-import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 
 /*
  * A program may block its own thread, by `execSync` or at a breakpoint. Afterwards Node runs its timers before it reads any input.

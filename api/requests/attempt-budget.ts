@@ -1,4 +1,4 @@
-import { RetryBudget } from '../../../model/load/retry-budget.ts'
+import { RetryBudget } from '../../model/load/retry-budget.ts'
 import type { CoordinatorHandle } from './routes.ts'
 
 /** Extra attempts that can be saved up, that one success earns, and that a second earns even if nothing succeeds. */

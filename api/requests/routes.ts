@@ -1,5 +1,5 @@
-import { isWholeTtl } from '../../../actors/coordinator/option-table.ts'
-import type { DeleteRequest, GetRequest, PutRequest } from '../../../actors/coordinator/coordinator-protocol.ts'
+import { isWholeTtl } from '../../actors/coordinator/option-table.ts'
+import type { DeleteRequest, GetRequest, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import {
   hostsOfAll,
   coordinatorAddressOf,
@@ -9,14 +9,14 @@ import {
   type HostView,
   type RingView,
   wantsRepair
-} from '../../../actors/ring/ring-view.ts'
-import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../../bus/bus.ts'
-import { bucketOf, lockBucket, partitionOf } from '../../../model/key.ts'
-import { SlowStart } from '../../../model/load/slow-start.ts'
+} from '../../actors/ring/ring-view.ts'
+import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
+import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
+import { SlowStart } from '../../model/load/slow-start.ts'
 import { Contacts } from './contacts.ts'
 import { isLost } from './retry-policy.ts'
-import { type Fault, fault } from '../../../model/fault.ts'
-import { wireOfAll, wireOfSetsAndLocks } from '../../../model/wire-version.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
 const penaltyMsMin = 1_000
