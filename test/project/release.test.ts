@@ -42,6 +42,15 @@ t.test('release: the lockfile, the changelog and the table of releases → begin
   if (isReleased) t.strictSame(releases[0]?.wire, wireRange)
 })
 
+t.test('release: its section of the changelog → has only the usual headings, with lost data first', async t => {
+  const usual = ['Lost or wrong data', 'Security', 'Upgrade', 'Added', 'Changed', 'Fixed']
+  for (const section of read('CHANGELOG.md').split(/^## /m).slice(1)) {
+    const found = [...section.matchAll(/^### (.*)/gm)].map(([, name]) => name)
+    const ordered = usual.filter(name => found.includes(name))
+    t.strictSame(found, ordered, section.slice(0, section.indexOf('\n')))
+  }
+})
+
 t.test('release: an earlier one in the table → named by its commit; tests upgrade from it, and open its data', async t => {
   const sourceOf = (name: string): string => read(`test/cluster/${name}.test.ts`).replaceAll('lastRelease', `'${lastRelease}'`)
   const upgrades = sourceOf('mixed-versions') + sourceOf('older-releases')
