@@ -41,7 +41,7 @@ t.test('Markdown: a link → its file and its heading exist', async t => {
 
 t.test('source: a page of the manual is named → it exists, with the heading', async t => {
   const links = files
-    .filter(name => /\.(?:tsx?|mjs|yaml|service)$/.test(name) && !name.startsWith('test/'))
+    .filter(name => /\.(?:tsx?|[cm]?js|json|yaml|service|timer|sh|go|py)$|Dockerfile$/.test(name) && !name.startsWith('test/'))
     .flatMap(name =>
       [...read(name).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, target = '', anchor]) => ({
         name,
