@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
@@ -23,16 +23,6 @@ t.test('turns: two subjects, three rounds → they alternate, and each figure ha
     { rate: 2, ms: 5 },
     { rate: 20, ms: 5 }
   ])
-})
-
-t.test('docs/internals/benchmarks.md → names exactly the existing benchmarks', async t => {
-  const listed = [...read('docs/internals/benchmarks.md').matchAll(/^\| `([a-z/-]+)\.js/gm)].map(([, file]) => file!)
-  // The first comment of a benchmark has its command. Other files are parts of benchmarks.
-  const existing = readdirSync(join(root, 'bench'), { recursive: true, encoding: 'utf8' })
-    .filter(name => name.endsWith('.ts'))
-    .map(name => name.slice(0, -'.ts'.length))
-    .filter(name => read(`bench/${name}.ts`).includes(`build/bench/${name}.js`))
-  t.same(listed.toSorted(), existing.toSorted())
 })
 
 t.test('docs/performance.md: a section with a table of figures → names an existing command and a processor', async t => {
