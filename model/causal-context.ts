@@ -92,6 +92,12 @@ export function withCounter(context: CausalContext, vnode: VnodeId, counter: num
   return { vector, cloud: context.cloud.length === 0 ? none : joinedClouds(vector, context.cloud, none) }
 }
 
+/** `context` without the vector's entry for an id that names no events. */
+export function withoutEntry(context: CausalContext, id: VnodeId): CausalContext {
+  const { vector, cloud } = context
+  return vectors.counterOf(vector, id) === 0 ? context : { vector: vector.filter((_, at) => vector[at - (at % 2)] !== id), cloud }
+}
+
 /**
  * The causal history of one written value: what its writer had seen, plus its own dot. The reply to a put returns it. A later
  * write with it replaces what that writer had seen and its own value, but no sibling that only the coordinator knew.

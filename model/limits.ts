@@ -38,6 +38,8 @@ export const limits = Object.freeze({
   keyRecordBytesMax: 672 * 1024,
   /** Entries (vector and cloud) in a context that a client sends. */
   contextEntriesMax: 1024,
+  /** How far a client's context may move the stamp of a write ahead of its host's clock. A wrong time zone stays below this. */
+  seenStampAheadMsMax: 24 * 3_600_000,
   /** Entries that the context of a hint may reach through writes made while all owners of the key were away. */
   standInEntriesMax: 512,
   /** Hints that one handoff has in flight at once. */

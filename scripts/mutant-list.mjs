@@ -143,6 +143,11 @@ export const mutants = {
     kind: 'last-write-wins',
     edits: [['actors/vnode/writes/minting.ts', 'return held.modifiedMs + 1', 'return undefined']]
   },
+  // A write is stamped before a value that only its client has seen, and loses to a touch or an erasure of that.
+  'unseen-stamp': {
+    kind: 'last-write-wins',
+    edits: [['actors/vnode/writes/minting.ts', 'stampAfter(context, modifiedMs)', 'modifiedMs']]
+  },
   // An owner votes for a version that the floor of another owner covers.
   'vote-under-floor': {
     kind: 'consistent',

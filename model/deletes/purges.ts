@@ -45,7 +45,7 @@ export function purgedRivalsOf(purges: Purges, bucket: string, floor: VersionVec
   for (let at = 0; at < purged.length; at += 2) {
     const vnode = purged[at]!
     const counter = Math.min(purged[at + 1]!, counterOf(floor, vnode))
-    // Eras and rounds have the uid 0, and are no events.
+    // Eras, rounds and stamps have the uid 0, and are no events.
     if (counter > 0 && uidOf(vnode) !== 0) vector.push(vnode, counter)
   }
   return { ...emptyContext, vector }

@@ -1,6 +1,7 @@
-import { type CausalContext, covers } from '../causal-context.ts'
+import { type CausalContext, covers, withoutEntry } from '../causal-context.ts'
 import { hash32 } from '../hash.ts'
 import type { Key } from '../key.ts'
+import { seenStampId } from '../versions/seen-stamp.ts'
 import type { Siblings } from '../versions/siblings.ts'
 import type { Dot } from '../versions/version-vector.ts'
 
@@ -197,7 +198,8 @@ function combinedKeeper(one: Keeper, other: Keeper): Keeper {
 }
 
 /** The latest dot of each vnode, plus all single dots. */
-function dotsOf({ vector, cloud }: CausalContext): readonly Dot[] {
+function dotsOf(context: CausalContext): readonly Dot[] {
+  const { vector, cloud } = withoutEntry(context, seenStampId)
   const dots: Dot[] = []
   for (const list of [vector, cloud])
     for (let at = 0; at < list.length; at += 2) dots.push({ vnode: list[at]!, counter: list[at + 1]! })

@@ -1,5 +1,5 @@
 import type { BucketProperties } from '../bucket-properties.ts'
-import { type CausalContext, withCounter } from '../causal-context.ts'
+import { type CausalContext, withCounter, withoutEntry } from '../causal-context.ts'
 import { counterOf, type VnodeId } from './version-vector.ts'
 
 /**
@@ -26,8 +26,7 @@ export function withEra(context: CausalContext, era: Era | undefined): CausalCon
 
 /** For a context that may come from another bucket or cluster, whose eras mean nothing here. */
 export function withoutEra(context: CausalContext): CausalContext {
-  const { vector, cloud } = context
-  return counterOf(vector, eraId) === 0 ? context : { vector: vector.filter((_, at) => vector[at - (at % 2)] !== eraId), cloud }
+  return withoutEntry(context, eraId)
 }
 
 /** Whether the record names an era in which its bucket keeps concurrent values. */

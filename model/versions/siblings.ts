@@ -2,6 +2,7 @@ import * as contexts from '../causal-context.ts'
 import type { BucketProperties } from '../bucket-properties.ts'
 import type { CausalContext } from '../causal-context.ts'
 import { keepsSiblings } from './era.ts'
+import { seenStampOf, withSeenStamp } from './seen-stamp.ts'
 import { isPlainVersion } from './version-family.ts'
 import { counterOf, type Dot, type Relation, type VnodeId } from './version-vector.ts'
 
@@ -96,7 +97,7 @@ export function contextForClient({ context, versions }: Siblings): CausalContext
     const seen = counterOf(context.vector, vnode)
     return seen >= counter ? contexts.withCounter(short, vnode, seen) : short
   }, contexts.emptyContext)
-  return contexts.withDots(covering, versions)
+  return withSeenStamp(contexts.withDots(covering, versions), seenStampOf(context))
 }
 
 /**

@@ -189,6 +189,11 @@ export class CallHistory {
   }
 }
 
+/** The put that has written a plain value. */
+export function idOf({ value }: { readonly value: Uint8Array }): number {
+  return Number(Buffer.from(value).toString())
+}
+
 function aimsAt({ replacesAll, removes }: Write, value: Write): boolean {
   return replacesAll || removes === value
 }

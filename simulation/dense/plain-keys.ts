@@ -8,7 +8,7 @@ import { contextForClient, live, type Sibling, type Siblings } from '../../model
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
-import type { Write } from './call-history.ts'
+import { idOf, type Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import type { DenseCall, DenseWorld } from './dense-subject.ts'
 import { StampProof } from './stamp-proof.ts'
@@ -106,6 +106,7 @@ export class PlainKeys extends UnvotedKeys {
   override noted(write: StoreWrite): void {
     super.noted(write)
     this.#standIns.wrote(write)
+    this.#stamps?.noted(write)
   }
 
   override wrote(write: StoreWrite): void {
@@ -147,8 +148,4 @@ export class PlainKeys extends UnvotedKeys {
   mayReturn(): boolean {
     return false
   }
-}
-
-function idOf({ value }: Pick<Sibling, 'value'>): number {
-  return Number(Buffer.from(value).toString())
 }

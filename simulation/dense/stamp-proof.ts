@@ -1,12 +1,13 @@
 import { restampsMax } from '../../actors/coordinator/writes/put-rules.ts'
 import { covers } from '../../model/causal-context.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
-import { type Key, keyText } from '../../model/key.ts'
+import { bucketOf, type Key, keyText } from '../../model/key.ts'
+import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
 import { isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import type { Machine, StoreWrite } from '../cluster/simulated-cluster.ts'
-import type { CallHistory, Write } from './call-history.ts'
+import { type CallHistory, idOf, type Write } from './call-history.ts'
 import type { DenseWorld } from './dense-subject.ts'
 import { versionText } from './dense-trace.ts'
 
@@ -32,6 +33,8 @@ export class StampProof {
   readonly #purged = new Map<string, readonly Sibling[]>()
   /** The latest stamp that each key has had, erasures aside. */
   readonly #latestMs = new Map<Key, number>()
+  /** The first version of each put, by its id. */
+  readonly #first = new Map<number, Sibling>()
 
   constructor(world: DenseWorld, history: CallHistory) {
     this.#world = world
@@ -42,6 +45,7 @@ export class StampProof {
     const siblings = decodeSiblings((record ?? before)!)
     const winner = newest(siblings)!
     this.#checkErasure(key, winner)
+    this.#checkSeen(key, winner)
     const place = `${machine.name} ${key}`
     const purged = this.#purged.get(place) ?? []
     const all = this.#stamped.get(key) ?? []
@@ -49,7 +53,7 @@ export class StampProof {
     if (record === undefined) {
       if (winner.tombstone && this.#world.ownersOf(key)?.includes(machine) === true) this.#purged.set(place, [...purged, winner])
     } else if (isPutOf(machine, winner) && !all.some(({ version }) => isSameDot(version, winner))) {
-      const write = this.#history.write(Number(Buffer.from(winner.value).toString()))!
+      const write = this.#history.write(idOf(winner))!
       all.push({ version: winner, write, purged: this.#world.isRolledBack(key, machine) ? [] : purged, isForgotten: false })
     }
     for (const stamped of all) {
@@ -59,6 +63,23 @@ export class StampProof {
       if (stamped.purged.some(tombstone => isSameDot(tombstone, winner)))
         this.#world.report('I12', key, `${keyText(key)}: ${versionText(version)} loses to the purged ${versionText(winner)}`)
     }
+  }
+
+  /** Sees the hints. */
+  noted({ key, record }: StoreWrite): void {
+    if (record !== undefined && key > hintsStart && key < hintsEnd && bucketOf(keyOfHint(key)) === this.#world.bucket)
+      this.#checkSeen(keyOfHint(key), newest(decodeSiblings(record))!)
+  }
+
+  /** A put has a later millisecond than each value that its client has seen, whichever hosts have minted the two. */
+  #checkSeen(key: Key, version: Sibling): void {
+    if (version.tombstone) return
+    const id = idOf(version)
+    if (this.#first.has(id)) return
+    this.#first.set(id, version)
+    for (const seen of this.#history.write(id)!.seen.flatMap(each => this.#first.get(each) ?? []))
+      if (Math.floor(version.modifiedMs) <= Math.floor(seen.modifiedMs))
+        this.#world.report('I8', key, `${keyText(key)}: ${versionText(version)} would lose to a touch of ${versionText(seen)}`)
   }
 
   /** An erasure is stamped just after what has expired, so that it loses against a later write that it has missed. */

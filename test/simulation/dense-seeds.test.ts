@@ -38,6 +38,10 @@ t.test('I12: all keys that a rolled-back disk has wrong are repaired during a ro
   t.strictSame(runDenseSeed({ seed: 30_271_394, kind: 'last-write-wins' }).violations, [])
 })
 
+t.test('I8: a put has read a hint from a fast clock, which is then touched → the touch does not undo the put', async t => {
+  t.strictSame(runDenseSeed({ seed: 50_271_102, kind: 'last-write-wins' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

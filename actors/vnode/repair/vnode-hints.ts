@@ -91,7 +91,7 @@ export class VnodeHints {
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
     const { value, contentType, expiresMs, tombstone } = message
-    const modifiedMs = mintedStampOf(message.modifiedMs, known, message.resolver)
+    const modifiedMs = mintedStampOf(message, known)
     const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const resolved = withVersion(message, local, sibling, this.#hints.isComplete && dots.hasNoGaps, context)
     if ('code' in resolved) return refuse(message.replyTo, resolved, context)

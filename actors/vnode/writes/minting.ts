@@ -1,10 +1,11 @@
-import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../../model/causal-context.ts'
+import { type CausalContext, counterSeen, covers, emptyContext, join, withoutEntry } from '../../../model/causal-context.ts'
 import { clearedIn } from '../../../model/deletes/clearing.ts'
 import { isOfLaterEra, withEra, withoutEra } from '../../../model/versions/era.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { writeStandIn } from '../../../model/repair/hint.ts'
 import { limits } from '../../../model/limits.ts'
 import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
+import { seenStampId, stampAfter, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
 import {
   contextAfterWrite,
   contextForClient,
@@ -84,12 +85,12 @@ export function isCrowded(before: KeySize, after: KeySize): boolean {
 }
 
 /**
- * Timestamp for a new version. In a last-write-wins bucket it is later than that of any known version, so that the later write
- * wins even if the hosts' clocks differ.
+ * Timestamp for a new version. In a last-write-wins bucket it is later than any that this replica or the client has seen, so that
+ * the later write wins even if the hosts' clocks differ.
  */
-export function mintedStampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
+export function mintedStampOf({ modifiedMs, resolver, context = emptyContext }: Write, known: Siblings): number {
   if (resolver !== 'last-write-wins') return modifiedMs
-  return stampOfWrite(Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1))
+  return stampOfWrite(Math.max(stampAfter(context, modifiedMs), (newest(known)?.modifiedMs ?? -1) + 1))
 }
 
 /**
@@ -161,8 +162,21 @@ export function withVersion(
   hasNoGaps: boolean,
   context: VnodeContext
 ): Siblings | Fault {
+  const written = recordAfter(message, local, sibling, hasNoGaps, context)
+  if ('code' in written || message.resolver !== 'last-write-wins' || message.update !== undefined) return written
+  return { context: withSeenStamp(written.context, newest(written)!.modifiedMs), versions: written.versions }
+}
+
+function recordAfter(
+  message: Write,
+  local: Siblings,
+  sibling: Sibling,
+  hasNoGaps: boolean,
+  context: VnodeContext
+): Siblings | Fault {
   const { vnode, counter } = sibling
-  const seen = withoutEra(message.context ?? emptyContext)
+  // A record takes its era and its stamp from the hosts, since a client's context may be of another bucket.
+  const seen = withoutEntry(withoutEra(message.context ?? emptyContext), seenStampId)
   if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
     // A client can forge a context, but not a version. This one is from a run that the directory has forgotten.
     if (!local.versions.some(version => version.vnode === vnode && version.counter >= counter)) return unknownDots

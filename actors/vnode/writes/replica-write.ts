@@ -104,7 +104,7 @@ function draftOf(state: WritingVnode, message: Write, before: Uint8Array | undef
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
   // An erasure has to lose against every write that the expired value would have lost against.
-  const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message.modifiedMs, local, message.resolver)
+  const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message, local)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const added = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
   if ('code' in added) return added

@@ -1,7 +1,20 @@
 import t from 'tap'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
-import { newest, type Sibling } from '../../../model/versions/siblings.ts'
+import { type CausalContext, withDots } from '../../../model/causal-context.ts'
+import { erasureOf } from '../../../model/deletes/erasure.ts'
+import { limits } from '../../../model/limits.ts'
+import { seenStampOf, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
+import {
+  contextForClient,
+  merge,
+  newest,
+  renewed,
+  resolveLastWriteWins,
+  type Sibling,
+  type Siblings
+} from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
@@ -13,10 +26,14 @@ function lastWriteWinsRig(): CoordinatorRig {
   return rig
 }
 
-/** The version that is replicated to another owner. */
-function versionIn(message: VnodeMessage): Sibling {
+/** The record that is replicated to another owner. */
+function recordIn(message: VnodeMessage): Siblings {
   if (message.kind !== 'replicate') throw new Error(`expected a replicate message, got ${message.kind}`)
-  return newest(decodeSiblings(message.siblings))!
+  return decodeSiblings(message.siblings)
+}
+
+function versionIn(message: VnodeMessage): Sibling {
+  return newest(recordIn(message))!
 }
 
 t.test(
@@ -87,4 +104,46 @@ t.test('bucket with siblings: an owner reports a newer version → the write kee
   const { modifiedMs } = versionIn(rig.answer('h2', { kind: 'stored', durability: 'flushed', newerMs: nowMs + hourMs }))
   t.ok(modifiedMs < nowMs + hourMs)
   fits(t, rig.replies, [{ kind: 'written' }])
+})
+
+/** The record that a write with this context makes at an owner that holds nothing. */
+function recordAfter(kind: 'put' | 'delete', context: CausalContext, rig = lastWriteWinsRig()): Siblings {
+  rig[kind]({}, { context })
+  return recordIn(rig.stores('h2'))
+}
+
+/** A value of another host, whose clock is ahead. */
+function valueAhead(aheadMs: number): Siblings {
+  const modifiedMs = new CoordinatorRig().clock.host('h1').wallMs() + aheadMs
+  const { context, versions } = decodeSiblings(recordBy('h9', modifiedMs, 'older'))
+  return { context: withSeenStamp(context, modifiedMs), versions }
+}
+
+for (const kind of ['put', 'delete'] as const)
+  t.test(`last-write-wins: a ${kind} has read a value that no owner has → it wins against its touch and its erasure`, async t => {
+    const value = valueAhead(hourMs)
+    const written = recordAfter(kind, contextForClient(value))
+    const touched = renewed(value, { vnode: newest(value)!.vnode, counter: 99, expiresMs: 1 }, 'last-write-wins', 0)!
+    t.strictSame(resolveLastWriteWins(merge(touched, written)).versions, written.versions)
+    t.ok(erasureOf(touched, 1)!.tombstone!.modifiedMs < newest(written)!.modifiedMs)
+    t.equal(seenStampOf(written.context), newest(written)!.modifiedMs, 'the next reader learns the new stamp')
+  })
+
+t.test('last-write-wins: a context names a stamp beyond the limit → neither the version nor the record takes it', async t => {
+  const written = recordAfter('put', valueAhead(limits.seenStampAheadMsMax + hourMs).context)
+  t.ok(newest(written)!.modifiedMs < seenStampOf(valueAhead(hourMs).context))
+  t.equal(seenStampOf(written.context), Math.ceil(newest(written)!.modifiedMs))
+})
+
+t.test('bucket with siblings: a context names a stamp → neither the version nor the record takes it', async t => {
+  const { context } = valueAhead(hourMs)
+  const written = recordAfter('put', context, new CoordinatorRig())
+  t.ok(newest(written)!.modifiedMs < seenStampOf(context))
+  t.equal(seenStampOf(written.context), 0)
+})
+
+t.test('last-write-wins: a long context is cut for a client → it keeps its stamp', async t => {
+  const { context, versions } = valueAhead(hourMs)
+  const dots = Array.from({ length: 300 }, (_, at) => ({ vnode: vnodeIdOf(7, at), counter: 1 }))
+  t.strictSame(contextForClient({ context: withDots(context, dots), versions }), context)
 })

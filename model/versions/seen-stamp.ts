@@ -1,0 +1,26 @@
+import { type CausalContext, withCounter } from '../causal-context.ts'
+import { limits } from '../limits.ts'
+import { counterOf, type VnodeId } from './version-vector.ts'
+
+/**
+ * If the last write wins, a context also names the latest stamp that it has seen, in ms, as the counter of this id. A write can then
+ * exceed the stamp of the value that its client has read, even if none of its replicas has that value. Covering the value's dot is
+ * not enough, since a touch or an erasure carries its stamp to a new dot. No host has uid 0, so no version has this id.
+ * @see docs/decisions/0042-set-and-touch.md
+ */
+export const seenStampId: VnodeId = 126
+
+/** @returns 0 if the context names no stamp */
+export function seenStampOf({ vector }: CausalContext): number {
+  return counterOf(vector, seenStampId)
+}
+
+export function withSeenStamp(context: CausalContext, modifiedMs: number): CausalContext {
+  return modifiedMs > 0 ? withCounter(context, seenStampId, Math.ceil(modifiedMs)) : context
+}
+
+/** The first stamp from `wallMs` on that exceeds what a client has seen. Tokens are not signed, so one from far ahead does not count. */
+export function stampAfter(seen: CausalContext, wallMs: number): number {
+  const seenMs = seenStampOf(seen)
+  return seenMs === 0 || seenMs > wallMs + limits.seenStampAheadMsMax ? wallMs : Math.max(wallMs, seenMs + 1)
+}
