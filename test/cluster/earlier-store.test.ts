@@ -20,13 +20,14 @@ async function fill(store: Store): Promise<void> {
   for (const type of ['counter', 'set', 'consistent'] as const)
     await store.admin('bucket-set', { bucket: type, properties: { type } }, patient)
   await store.admin('bucket-set', { bucket: 'forks', properties: { resolver: 'siblings' } }, patient)
+  await store.admin('bucket-set', { bucket: 'latest', properties: { resolver: 'last-write-wins' } }, patient)
   const first = Object.entries({ ...plain, k0: 'outdated', gone: 'deleted' })
   await Promise.all(first.map(([key, value]) => store.bucket('plain').set(key, value, patient)))
   await store.bucket('counter').apply('k', { increment: 2 }, patient)
   await store.bucket('set').apply('k', { add: ['a', 'b'] }, patient)
   await store.bucket('consistent').create('k', 'taken', patient)
   await store.bucket('brief').set('k', 'for a day', { ttl: 86_400, ...patient })
-  for (const value of ['x', 'y']) await store.bucket('forks').put('k', value, patient)
+  for (const bucket of ['forks', 'latest']) for (const value of ['x', 'y']) await store.bucket(bucket).put('k', value, patient)
 }
 
 /** @returns a context that covers the siblings in `forks` */
@@ -53,12 +54,22 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
   t.equal((await get('forks'))?.siblings.length, 2)
   await store.bucket('forks').put('k', 'both', { context, ...patient })
   fits(t, await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
+  await replaceLatest(t, store, 'y', 'z')
+}
+
+async function replaceLatest(t: Test, store: Store, held: string, next: string): Promise<void> {
+  const latest = store.bucket('latest')
+  const { value, context } = (await latest.get('k', patient))!
+  await latest.put('k', next, { context, ...patient })
+  t.strictSame([value, (await latest.get('k', patient))?.value], [held, next])
 }
 
 /** The last release whose files of state had the ending `.json`. */
 const withJsonFiles = 'a0afe6ae'
+/** The first commit whose contexts name a stamp if the last write wins. */
+const withSeenStamps = '8f301bdd'
 
-for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f044', lastRelease]) {
+for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f044', lastRelease, withSeenStamps]) {
   const title = `a directory of openStore in ${commit} → every kind of value is there and can be changed, and that release opens it again`
   await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const data = join(temporaryDirectory(t), 'store')
@@ -78,6 +89,7 @@ for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f0
     }
     await using back = await openEarlier()
     t.equal((await back.bucket('counter').get('k', patient))?.value, 6)
+    await replaceLatest(t, back, 'z', 'after the rollback')
   })
 }
 
