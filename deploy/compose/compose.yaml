@@ -2,7 +2,7 @@
 name: carillon
 
 x-host: &host
-  image: carillon:0.8.0
+  image: carillon:0.9.0
   # Only host-1 builds the image, since builds of one tag at the same time can fail.
   pull_policy: never
   restart: unless-stopped
