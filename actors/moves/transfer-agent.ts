@@ -77,20 +77,41 @@ type TransferMessage =
 
 type TransferContext = Context<TransferMessage, SystemResources>
 
+/**
+ * 1. `idle`: nothing was planned yet, or the change was taken back while pages were fetched.
+ * 2. `fetching`: the partitions are copied from their sources, page by page.
+ * 3. `checking`: the copies are compared with their sources. Skipped if no source is in this datacenter.
+ * 4. `moving-lists`: the data threads take over the lists of changes.
+ * 5. `arrived`: the host announces that it has everything.
+ */
+type Stage = 'idle' | 'fetching' | 'checking' | 'moving-lists' | 'arrived'
+
+/** A new plan starts over with `fetching`, from any stage. */
+const nextStages: Readonly<Record<Stage, readonly Stage[]>> = {
+  idle: ['fetching'],
+  fetching: ['fetching', 'checking', 'moving-lists', 'idle'],
+  checking: ['fetching', 'moving-lists'],
+  'moving-lists': ['fetching', 'arrived'],
+  arrived: ['fetching']
+}
+
 interface TransferState {
+  /** Changed only by `enter`. */
+  stage: Stage
   view: RingView | undefined
   table: BucketTable
   /** Resolvers of buckets that differ from the cluster's default. */
   resolvers: readonly (readonly [bucket: string, Resolver])[]
   /** The future ring for which partitions are being fetched, to be announced when all have arrived; see `arrivalOf`. */
   arrival: string
+  /** Empty unless the stage is `fetching`, as is `active`. */
   waiting: Run[]
   readonly active: Map<number, Run>
   /** Uids of all hosts to fetch from. */
   sources: ReadonlySet<number>
+  /** Empty unless the stage is `checking`. */
   readonly checks: TransferChecks
-  /** Whether everything has been fetched and is being compared with its sources. */
-  isChecking: boolean
+  /** Empty unless the stage is `moving-lists`. */
   readonly lists: ListMoves
   nextRun: number
   pairs: number
@@ -100,7 +121,6 @@ interface TransferState {
   basis: string | undefined
   /** Whether a partition needs no further copy for the ring of `arrival`, which may be older than `view`. */
   isCovered: (partition: number) => boolean
-  hasArrived: boolean
   readonly budget: TransferBudget
   /** Whether a timer is set for when the budget allows the next page. */
   isHeld: boolean
@@ -130,6 +150,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
   start(_, context) {
     followRing(context, undefined)
     return {
+      stage: 'idle',
       view: undefined,
       table: {},
       resolvers: [],
@@ -138,14 +159,12 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       active: new Map(),
       sources: new Set(),
       checks: new TransferChecks(),
-      isChecking: false,
       lists: new ListMoves(),
       nextRun: 1,
       pairs: 0,
       copied: new Map(),
       basis: undefined,
       isCovered: () => false,
-      hasArrived: false,
       budget: new TransferBudget(),
       isHeld: false,
       room: new TransferRoom(context.resources.diskHighWater),
@@ -164,12 +183,12 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         state.budget.allow(message.view.pace)
         if (state.basis !== basisOfCopies(message.view, message.table)) state.basis = undefined
         plan(state, context)
-        if (state.isChecking) runChecks(state, context)
+        if (state.stage === 'checking') runChecks(state, context)
         return read(state, context)
       case 'renew-ring':
         // The gossip agent may not have been ready for the first message.
-        if (state.hasArrived && state.view?.moving !== 0) tellArrived(state, context)
-        if (state.isChecking) runChecks(state, context)
+        if (state.stage === 'arrived' && state.view?.moving !== 0) tellArrived(state, context)
+        if (state.stage === 'checking') runChecks(state, context)
         if (state.view?.moving !== 0) state.lists.remind(context)
         return followRing(context, state.view)
       case 'describe-transfer':
@@ -222,8 +241,16 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
     waiting: state.waiting.length,
     active: state.active.size,
     pairs: state.pairs,
-    unchecked: state.isChecking ? state.checks.left : 0
+    unchecked: state.checks.left
   })
+}
+
+function enter(state: TransferState, next: Stage): void {
+  assert(nextStages[state.stage].includes(next), 'a transfer takes its stages in order')
+  // A new plan keeps the runs that it still needs.
+  const keepsRuns = state.stage === 'fetching' && next === 'fetching'
+  assert(keepsRuns || stepsLeft(state) === 0, 'a stage ends only when its work is done or dropped')
+  state.stage = next
 }
 
 /** Plans again if the future ring has changed. Every source is compared again, also for partitions whose copies are kept. */
@@ -232,11 +259,10 @@ function plan(state: TransferState, context: TransferContext): void {
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view?.moving === 0) return abandon(state, context)
   if (view === undefined || self < 0 || !mayCopy(view)) return
-  const isStuck = !state.hasArrived && [...state.sources].some(source => isLostSource(view, source))
+  const isStuck = state.stage !== 'arrived' && [...state.sources].some(source => isLostSource(view, source))
   const arrival = arrivalOf(view.epoch, view.moving)
   if (state.arrival === arrival && !isStuck) return
   state.arrival = arrival
-  state.hasArrived = false
   const keepsCopies = state.basis !== undefined
   state.basis = basisOfCopies(view, state.table)
   if (!keepsCopies) {
@@ -246,9 +272,9 @@ function plan(state: TransferState, context: TransferContext): void {
   }
   state.room.begin(shrinksLists(view, table))
   state.smallPages = 0
-  state.isChecking = false
   state.checks.drop(context)
   state.lists.drop()
+  enter(state, 'fetching')
   const runs = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
   for (const run of state.active.values()) {
     if (keepsCopies && runs.some(({ partition }) => partition === run.partition)) continue
@@ -269,11 +295,12 @@ function plan(state: TransferState, context: TransferContext): void {
 
 /** The change was taken back. Further pages would fill the disk again, and interrupt the eviction of the earlier ones. */
 function abandon(state: TransferState, context: TransferContext): void {
-  if (state.active.size === 0) return
+  if (state.stage !== 'fetching') return
   for (const run of state.active.values()) rest(run, context)
   state.active.clear()
   state.waiting = []
   state.arrival = ''
+  enter(state, 'idle')
 }
 
 /**
@@ -300,12 +327,11 @@ function proceed(state: TransferState, context: TransferContext): void {
     if (run === undefined) break
     fetch(state, run, context)
   }
-  const { view } = state
-  if (state.active.size > 0 || state.hasArrived || state.isChecking || state.lists.left > 0 || view === undefined) return
+  if (state.active.size > 0) return
   // Data from another datacenter is compared by the exchange with that datacenter.
-  const checked = [...state.sources].filter(uid => view.hosts.some(host => host.uid === uid))
+  const checked = [...state.sources].filter(uid => state.view!.hosts.some(host => host.uid === uid))
   if (checked.length === 0) return moveLists(state, context)
-  state.isChecking = true
+  enter(state, 'checking')
   state.checks.begin(checked, state.arrival, context)
   runChecks(state, context)
 }
@@ -315,21 +341,20 @@ function runChecks(state: TransferState, context: TransferContext): void {
 }
 
 function checked(state: TransferState, message: TransferCheckReply, context: TransferContext): void {
-  if (!state.isChecking || !state.checks.heard(message, context)) return
+  if (state.stage !== 'checking' || !state.checks.heard(message, context)) return
   if (message.kind === 'checked') state.pairs += message.pulled
   if (state.checks.left === 0) moveLists(state, context)
   else runChecks(state, context)
 }
 
 function moveLists(state: TransferState, context: TransferContext): void {
-  assert(stepsLeft(state) === 0, 'lists of changes move only after all partitions were fetched and compared')
-  state.isChecking = false
+  enter(state, 'moving-lists')
   state.lists.begin(state.view!, state.table, context)
   if (state.lists.left === 0) arrive(state, context)
 }
 
 function arrive(state: TransferState, context: TransferContext): void {
-  state.hasArrived = true
+  enter(state, 'arrived')
   state.budget.end(context.now())
   if (state.pairs > 0)
     context.log.info({ pairs: state.pairs, arrival: state.arrival }, 'fetched everything that this host will own')
@@ -358,7 +383,7 @@ function sourceOf({ view }: TransferState, { source }: Run): HostView | undefine
 
 /** Schedules the next page of a run, or repeats the current one. */
 function fetch(state: TransferState, run: Run, context: TransferContext): void {
-  assert(!state.isChecking && !state.hasArrived, 'no page is fetched once the comparison has begun')
+  assert(state.stage === 'fetching', 'no page is fetched once the comparison has begun')
   rest(run, context)
   state.active.delete(run.id)
   run.id = state.nextRun++
