@@ -43,7 +43,7 @@ import { HeldDirectory } from '../storage/directory/held-directory.ts'
 import { recordLost } from './disk/lost-records.ts'
 import { divideLists } from './disk/host-lists.ts'
 import type { HostTable } from './disk/host-table.ts'
-import { diskOf } from './scale/load-sample.ts'
+import { diskUseAt } from '../storage/directory/disk-space.ts'
 import type { ProfileOrder } from '../ops/profile/thread-profile.ts'
 import type { FoundActors, RecordOrder } from './inspection/thread-recorder.ts'
 import {
@@ -157,8 +157,8 @@ export class HostThreads {
     this.#log = log
     this.httpPort = host.httpPort
     const disk = 'of the file system that holds the data, without the part reserved for root'
-    this.#metrics.observe('disk_bytes', `Size ${disk}`, () => diskOf(host.data).bytes)
-    this.#metrics.observe('disk_used_bytes', `Bytes in use ${disk}`, () => diskOf(host.data).used)
+    this.#metrics.observe('disk_bytes', `Size ${disk}`, () => diskUseAt(host.data).bytes)
+    this.#metrics.observe('disk_used_bytes', `Bytes in use ${disk}`, () => diskUseAt(host.data).used)
     const onTold = (name: string, argument: unknown): void => {
       if (name === auditNote) noted(argument as AuditNote)
       else if (name === recordLost) lost(argument as Key)

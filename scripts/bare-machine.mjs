@@ -26,9 +26,9 @@ const sensitiveFiles = Object.entries({
   bus: 'endpoint-certificates nats-tls',
   cli: 'completion credentials',
   cluster: 'readme',
-  deploy: 'deployment disk-reserve file-forms host-tls kubernetes-actuator nats-setup',
+  deploy: 'deployment file-forms host-tls kubernetes-actuator nats-setup',
   project: 'command go-example',
-  storage: 'directory-lock disk-failure durable-file recovery table-commits'
+  storage: 'directory-lock disk-failure durable-file recovery reserve table-commits'
 }).flatMap(([folder, names]) => names.split(' ').map(name => `test/${folder}/${name}.test`))
 
 /** Debian's essential packages have these, so each image of it does. */

@@ -13,7 +13,7 @@ import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { hasParts } from '../../storage/table/table.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
-import { replaceWithReserve } from './disk-reserve.ts'
+import { replaceWithReserve } from '../../storage/directory/reserve.ts'
 
 const formatVersion = 1
 /**

@@ -2,7 +2,7 @@ import { accessSync, constants, mkdirSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { types } from 'node:util'
 import { fillableBytes } from '../../storage/directory/disk-space.ts'
-import { releaseReserve } from './disk-reserve.ts'
+import { releaseReserve } from '../../storage/directory/reserve.ts'
 import { HostStartError } from '../host-start-error.ts'
 
 /** With less free space, a start would fail half-way. */

@@ -7,12 +7,13 @@ import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
-import { watchReserve } from './disk-reserve.ts'
+import { watchReserve } from '../../storage/directory/reserve.ts'
+import { partPathsIn } from '../../storage/table/table.ts'
 import type { HostTable } from './host-table.ts'
 import { watchSetAside } from './set-aside.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
-import { diskOf } from '../scale/load-sample.ts'
+import { diskUseAt } from '../../storage/directory/disk-space.ts'
 
 /** How often the disk is measured. Clients can write a few hundred MB between two measurements. */
 const intervalMs = 1_000
@@ -129,7 +130,7 @@ export async function watchDisk(
   metrics: Metrics
 ): Promise<DiskWatch> {
   const giveWay = watchSetAside(data, logOf(log, 'storage'))
-  const keepReserve = watchReserve(data)
+  const keepReserve = watchReserve(data, () => partPathsIn(data).length)
   let upkeepMs = 0
   const watch = new DiskWatch({
     highWater: storageHighWater,
@@ -142,7 +143,7 @@ export async function watchDisk(
         upkeepMs = systemClock.now() + intervalMs - tight.intervalMs
         keepReserve()
       }
-      const { bytes, used } = diskOf(data)
+      const { bytes, used } = diskUseAt(data)
       const freeBytes = bytes - used + table.space.reclaimableBytes
       if (isUpkeepDue && bytes > 0) void giveWay(freeBytes - keptFreeBytes(storageHighWater, bytes))
       return { bytes, freeBytes, otherBytes: Math.max(0, used - table.space.bytes().data_bytes) }

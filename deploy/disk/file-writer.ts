@@ -1,5 +1,5 @@
 import { replaceFileLater } from '../../storage/directory/durable-file.ts'
-import { borrowReserve } from './disk-reserve.ts'
+import { borrowReserve } from '../../storage/directory/reserve.ts'
 
 /** Like `replaceWithReserve`, but does not block the thread. */
 export type ReplaceFile = (path: string, content: string, mode?: number) => Promise<void>

@@ -8,7 +8,7 @@ import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { HostIdentity } from '../../storage/directory/host-identity.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { connectTableWriter } from '../../storage/table/table-writer-protocol.ts'
-import { diskOf } from '../scale/load-sample.ts'
+import { diskUseAt } from '../../storage/directory/disk-space.ts'
 import { clusterFileIn } from './cluster-file.ts'
 import type { HostTable } from './host-table.ts'
 import { ThreadEncryption } from './thread-encryption.ts'
@@ -65,7 +65,7 @@ async function divide(store: LmdbStore, terms: DivisionTerms, { directory, ident
   const fields = { threads: terms.to.threads, formerly: terms.from.threads, bytes }
   const warn = (why: string): void =>
     log.warn(fields, `the lists of changes cannot be kept on this number of threads, so consumers may get a gap: ${why}`)
-  const disk = diskOf(directory)
+  const disk = diskUseAt(directory)
   if (disk.bytes > 0 && disk.bytes - disk.used <= roomFactor * bytes) return warn('the disk has no room for a copy')
   log.info(fields, 'the number of data threads has changed: dividing the lists of changes among them')
   for (const _ of division.steps()) await wait(1)

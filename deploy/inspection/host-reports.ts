@@ -26,7 +26,8 @@ import type { HostThreads } from '../host-threads.ts'
 import { machineFacts } from '../machine/machine-facts.ts'
 import type { HostRoutes } from '../nats/host-routes.ts'
 import { type Actuator, scaled } from '../scale/actuator.ts'
-import { diskOf, loadSampleOf } from '../scale/load-sample.ts'
+import { diskUseAt } from '../../storage/directory/disk-space.ts'
+import { loadSampleOf } from '../scale/load-sample.ts'
 import { version } from '../version.ts'
 import { HostActors } from './host-actors.ts'
 import type { HostInspection } from './host-inspector.ts'
@@ -155,7 +156,7 @@ export class HostReports {
       readiness: reply => void threads.readiness().then(reply),
       crashLoops: () => threads.crashLoops(),
       lacksRoom() {
-        const { bytes, used } = diskOf(data)
+        const { bytes, used } = diskUseAt(data)
         return disk()?.wasOverLately === true || lacksRoom({ bytes, used_bytes: used })
       },
       blocksPuts: () => disk()?.blocksPuts === true,

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import type { DataBytes, DiskFacts, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
 import { addressSpaceLeft } from '../../storage/table/address-space.ts'
-import { diskOf } from '../scale/load-sample.ts'
+import { diskUseAt } from '../../storage/directory/disk-space.ts'
 import { usableMemory } from './usable-memory.ts'
 
 /**
@@ -20,7 +20,7 @@ export function machineFacts(
   own?: Pick<DiskFacts, keyof DataBytes | 'growth' | 'table_bytes' | 'set_aside_bytes'>,
   reclaimableBytes = 0
 ): MachineFacts {
-  const disk = diskOf(data)
+  const disk = diskUseAt(data)
   const addresses = addressSpaceLeft()
   return {
     disk: {

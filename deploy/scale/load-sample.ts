@@ -1,7 +1,7 @@
 import { usableCores } from '../../bus/server/usable-cores.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import { durationBounds, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
-import { type DiskSpace, diskSpace } from '../../storage/directory/disk-space.ts'
+import { diskUseAt } from '../../storage/directory/disk-space.ts'
 import { utilizationMetric } from './utilization.ts'
 
 /** Metrics that count requests refused because of overload. */
@@ -29,7 +29,7 @@ export function loadSampleOf(threads: readonly (readonly MetricSnapshot[])[], da
     }
   }
   const { user, system } = process.cpuUsage()
-  const disk = diskOf(data)
+  const disk = diskUseAt(data)
   return {
     atMs,
     requests,
@@ -49,19 +49,4 @@ function utilizedOf(metrics: readonly MetricSnapshot[]): Required<LoadSample>['u
   const seriesOf = (thread: string) => all.filter(({ labels }) => labels['thread'] === thread)
   const secondsOf = (thread: string): number => seriesOf(thread).reduce((sum, { value }) => sum + value, 0)
   return { dataSeconds: secondsOf('data'), dataThreads: Math.max(1, seriesOf('data').length), apiSeconds: secondsOf('api') }
-}
-
-/** Counts like `df`: blocks reserved for root are neither used nor available. */
-export function diskUseOf({ bytes, freeBytes, availableBytes }: DiskSpace): { bytes: number; used: number } {
-  const used = bytes - freeBytes
-  return { bytes: used + availableBytes, used }
-}
-
-/** Use of the file system that holds `data`. Zeros if it cannot be read, so that it never triggers scaling. */
-export function diskOf(data: string): { bytes: number; used: number } {
-  try {
-    return diskUseOf(diskSpace(data))
-  } catch {
-    return { bytes: 0, used: 0 }
-  }
 }

@@ -36,6 +36,21 @@ export function fillableBytes(path: string): number {
   return diskSpace(path)[process.getuid?.() === 0 ? 'freeBytes' : 'availableBytes']
 }
 
+/** Counts like `df`: blocks reserved for root are neither used nor available. */
+export function diskUseOf({ bytes, freeBytes, availableBytes }: DiskSpace): { bytes: number; used: number } {
+  const used = bytes - freeBytes
+  return { bytes: used + availableBytes, used }
+}
+
+/** Use of the file system that holds a path. Zeros if it cannot be read, so that it never counts as full. */
+export function diskUseAt(path: string): { bytes: number; used: number } {
+  try {
+    return diskUseOf(diskSpace(path))
+  } catch {
+    return { bytes: 0, used: 0 }
+  }
+}
+
 function unitOf(path: string, { type, bsize }: BlockCounts): number {
   if (type !== fuseType || bsize <= usualBlockBytes) return bsize
   if (!askedUnits.has(bsize)) {

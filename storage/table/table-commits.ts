@@ -2,7 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import { partCommitBytes } from '../../model/table-parts.ts'
 import type { Reserve } from '../directory/reserve.ts'
 import type { TableFigures } from './table-map.ts'
-import { ampleRoom, commitRoom, returnRoom, secureRoom } from './table-room.ts'
+import { commitRoom, returnRoom, secureRoom, unsecuredRoom } from './table-room.ts'
 import type { TableChange } from './table-summaries.ts'
 import type { Table, TableKey } from './table.ts'
 
@@ -183,7 +183,7 @@ export class TableCommits {
   }
 
   #hasRoom(bytes: number): boolean {
-    return bytes <= this.#securedBytes || this.#inFlightBytes + bytes <= ampleRoom(this.#path)
+    return bytes <= this.#securedBytes || this.#inFlightBytes + bytes <= unsecuredRoom(this.#path)
   }
 
   async #makeRoom(bytes: number): Promise<void> {

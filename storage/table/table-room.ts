@@ -32,7 +32,7 @@ export interface WantedRoom {
 }
 
 /** Bytes that commits may take without `secureRoom`; negative if the disk is nearly full. */
-export function ampleRoom(path: string): number {
+export function unsecuredRoom(path: string): number {
   return diskSpace(path).availableBytes - ampleBytes
 }
 

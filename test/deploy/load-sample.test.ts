@@ -1,5 +1,6 @@
 import t from 'tap'
-import { diskUseOf, loadSampleOf } from '../../deploy/scale/load-sample.ts'
+import { diskUseOf } from '../../storage/directory/disk-space.ts'
+import { loadSampleOf } from '../../deploy/scale/load-sample.ts'
 import { utilizationMetric } from '../../deploy/scale/utilization.ts'
 import { loadBetween } from '../../model/autoscale/load.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'

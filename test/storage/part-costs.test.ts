@@ -6,11 +6,10 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { withoutTableFiles } from '../../bus/server/inherited-files.ts'
-import { releaseReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
 import { keyOfText } from '../../model/key.ts'
 import { diskSpace } from '../../storage/directory/disk-space.ts'
 import { failureOf } from '../../storage/directory/pinned-files.ts'
-import { Reserve } from '../../storage/directory/reserve.ts'
+import { releaseReserve, Reserve, watchReserve } from '../../storage/directory/reserve.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { secureRoom } from '../../storage/table/table-room.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
@@ -88,7 +87,7 @@ t.test(
   async t => {
     const disk = mounted(t, 'size=64m')
     const { harness, store, moved } = await divided(t, partitions, join(disk, 'data'))
-    const keepReserve = watchReserve(harness.directory)
+    const keepReserve = watchReserve(harness.directory, () => 64)
     keepReserve()
     await write(store, 640, 100)
     fillDisk(join(disk, 'others'))

@@ -1,8 +1,7 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { replaceWithReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
-import { Reserve } from '../../storage/directory/reserve.ts'
+import { replaceWithReserve, Reserve, watchReserve } from '../../storage/directory/reserve.ts'
 import { unlessMounting } from '../abilities.ts'
 import { fillDisk, mounted } from '../cluster/full-disk.ts'
 import { throwsWith } from '../patterns.ts'
@@ -15,7 +14,7 @@ t.test(
   async t => {
     const disk = mounted(t, 'size=48m')
     const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
-    const keepReserve = watchReserve(disk)
+    const keepReserve = watchReserve(disk, () => 0)
     keepReserve()
     fillDisk(others)
     // Together, these are more than the reserve.
@@ -45,7 +44,7 @@ for (const [cause, refilledBytes] of [
     async t => {
       const disk = mounted(t, 'size=48m')
       const [reserve, others] = [new Reserve(disk), join(disk, 'others')]
-      const keepReserve = watchReserve(disk)
+      const keepReserve = watchReserve(disk, () => 0)
       const { restore } = t.capture(Reserve.prototype, 'grow', () => {
         writeFileSync(reserve.path, 'a beginning')
         if (cause !== 'a quota') fillDisk(others)
