@@ -1,7 +1,5 @@
 import type { AddressInfo } from 'node:net'
 import type { HostConnection } from '../bus/nats/host-connection.ts'
-import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
-import type { User } from '../model/access/user-table.ts'
 import { Gate } from '../api/access/gate.ts'
 import type { Audit } from '../model/audit/audit.ts'
 import { operationRoutes } from '../ops/admin-routes.ts'
@@ -26,7 +24,8 @@ import { auditOf } from '../ops/audit/thread-audit.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 import { doorConnection, silencesOf } from './threads/door-connection.ts'
 import { httpLoadOf } from '../ops/busiest/thread-load.ts'
-import { breakThread, type Fault } from './threads/fault-injection.ts'
+import { serveCommands } from './threads/command-protocol.ts'
+import { breakThread } from './threads/fault-injection.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { observeUtilization } from './scale/utilization.ts'
 import { certificateSecretOf } from './security/host-secrets.ts'
@@ -34,7 +33,7 @@ import { followRing } from '../ops/local-store.ts'
 import { httpSettings, renewDoor } from './threads/http-port.ts'
 import { logOf } from '../ops/log/log-parts.ts'
 import { threadBus } from './threads/thread-bus.ts'
-import { type ProfileOrder, profileThread } from '../ops/profile/thread-profile.ts'
+import { profileThread } from '../ops/profile/thread-profile.ts'
 import { type ApiThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
 import type { Silences } from '../api/late/silences.ts'
@@ -85,21 +84,20 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     metrics: () => metrics.snapshot(),
     drain: close,
     stop: close,
-    command(name, argument) {
-      if (name === 'port') return port
-      if (name === 'readiness') return readiness()
-      if (name === 'stall') return void (stall = argument as string | undefined)
-      if (name === 'links') return bus.connections()
-      if (name === 'load') return httpLoadOf(clients)
-      if (name === 'tls') {
-        renewTls(settings, argument as TlsMaterial)
-        return renewDoor(settings, app)
-      }
-      if (name === 'users') return gate.renew(argument as readonly User[])
-      if (name === 'profile') return profileThread(argument as ProfileOrder)
-      if (name === 'fault' && settings.takesFaults) return breakThread(argument as Fault)
-      throw new Error(`the api thread knows no command ${name}`)
-    }
+    command: serveCommands('api', {
+      port: () => port,
+      readiness,
+      stall: why => void (stall = why),
+      links: () => bus.connections(),
+      load: () => httpLoadOf(clients),
+      tls(renewed) {
+        renewTls(settings, renewed)
+        renewDoor(settings, app)
+      },
+      users: users => gate.renew(users),
+      profile: profileThread,
+      fault: fault => (settings.takesFaults ? breakThread(fault) : undefined)
+    })
   }
 
   async function closeInOrder(): Promise<void> {

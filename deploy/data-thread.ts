@@ -2,7 +2,6 @@ import type { HostConnection } from '../bus/nats/host-connection.ts'
 import { assuredShareOf } from '../actors/moves/transfer-budget.ts'
 import { dataTree } from '../actors/tree.ts'
 import { type ThreadResources, storeResources } from '../actors/vnode/shared/store-resources.ts'
-import type { HostRoom } from '../model/load/room-gauge.ts'
 import { eventRelaySpec, relayAt } from '../api/client/watches/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
@@ -12,11 +11,8 @@ import { natsDoorSpec } from '../api/nats/nats-door.ts'
 import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import type { Bus } from '../bus/bus.ts'
 import { Interest } from '../bus/nats/interest.ts'
-import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import { clientHost } from '../bus/subjects/subject.ts'
-import type { User } from '../model/access/user-table.ts'
 import { LoadCounts } from '../model/busiest/load-counts.ts'
-import type { RequestLoads } from '../model/busiest/request-loads.ts'
 import { auditOf } from '../ops/audit/thread-audit.ts'
 import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
 import { logOf, logOfActors } from '../ops/log/log-parts.ts'
@@ -44,6 +40,7 @@ import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { dataActivity, observeUtilization } from './scale/utilization.ts'
 import { ThreadUsers } from './security/thread-users.ts'
+import { type CommandHandlers, serveCommands } from './threads/command-protocol.ts'
 import { closeFlushed, doorConnection, logDeniedReplies, silencesOf } from './threads/door-connection.ts'
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
@@ -154,21 +151,17 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     metrics: () => metrics.snapshot(),
     drain: drained,
     stop: close,
-    async command(name, argument) {
-      if (name === 'fault' && faulty && faultyBus) return inject(argument as Fault, faulty, faultyBus, system)
-      if (name === 'guests') {
+    command: serveCommands('data', {
+      ...operations.handlers,
+      ...servingHandlers(settings, resources, { bus, door, endpoint, http, users }),
+      guests(takesGuests) {
         guests ??= guestDoor(settings, system, resources, { bus: bus as EmbeddedBus, log: seat.log, metrics, audit: users.audit })
-        return argument === true ? guests.open() : guests.stopTaking()
-      }
-      if (name === 'keys')
-        return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads, slice =>
-          system.background('renewal', slice)
-        )
-      if (applyHostChange(name, argument, { settings, users, http, room: resources.shared.room })) return undefined
-      if (operations.knows(name)) return operations.command(name, argument)
-      if (name !== 'close') return answerOf(name, { bus, door, endpoint, http, loads: resources.shared.loads })
-      return close().then(() => dots.last)
-    }
+        return takesGuests ? guests.open() : guests.stopTaking()
+      },
+      keys: keys => encryption?.use(keys, opened, settings.threads, slice => system.background('renewal', slice)),
+      close: () => close().then(() => dots.last),
+      fault: fault => faulty && faultyBus && inject(fault, faulty, faultyBus, system)
+    })
   }
 
   /** Clients are moved to other hosts first, while the requests that they have already sent are still served. */
@@ -263,45 +256,34 @@ function systemOptionsOf(host: string, seat: Seat): Partial<ActorSystemOptions<T
   }
 }
 
-interface Told {
-  readonly settings: DataThreadSettings
-  readonly users: ThreadUsers
-  readonly http: KeyPort | undefined
-  readonly room: HostRoom
-}
-
-/** Applies a change of the certificate, the users or the disk space. @returns false if the command is none of these */
-function applyHostChange(name: string, argument: unknown, { settings, users, http, room }: Told): boolean {
-  if (name === 'tls') {
-    renewTls(settings, argument as TlsMaterial)
-    http?.renew()
-  } else if (name === 'users') users.renew(argument as readonly User[])
-  else if (name === 'room') Object.assign(room, argument as HostRoom)
-  else return false
-  return true
-}
-
-interface Answering {
+interface ServingParts {
   readonly bus: ThreadBus
   readonly door: ClientDoor | undefined
   readonly endpoint: ThreadEndpoint | undefined
   readonly http: KeyPort | undefined
-  readonly loads: RequestLoads
+  readonly users: ThreadUsers
 }
 
-/** Answers a query about the thread's links or load. */
-function answerOf(name: string, { bus, door, endpoint, http, loads }: Answering): unknown {
-  switch (name) {
-    case 'links':
-      return bus.connections()
-    case 'load':
-      return withHttpLoad(
-        dataThreadLoad(door?.clients ?? new LoadCounts(1), loads, inbox => endpoint?.clientAt(inbox)),
+/** Handlers of the commands that change or report how the thread serves clients. */
+function servingHandlers(
+  settings: DataThreadSettings,
+  { shared }: ThreadResources,
+  { bus, door, endpoint, http, users }: ServingParts
+) {
+  return {
+    tls(renewed) {
+      renewTls(settings, renewed)
+      http?.renew()
+    },
+    users: renewed => users.renew(renewed),
+    room: room => void Object.assign(shared.room, room),
+    links: () => bus.connections(),
+    load: () =>
+      withHttpLoad(
+        dataThreadLoad(door?.clients ?? new LoadCounts(1), shared.loads, inbox => endpoint?.clientAt(inbox)),
         http?.clients
       )
-    default:
-      throw new Error(`the data thread knows no command ${name}`)
-  }
+  } satisfies Partial<CommandHandlers<'data'>>
 }
 
 /** The module is loaded on demand, because Fastify takes much memory. */

@@ -13,7 +13,7 @@ import { MetricRegistry, type MetricSnapshot } from '../runtime/metrics/metrics.
 import { systemClock } from '../runtime/time/system-clock.ts'
 import type { CrashLoop } from '../runtime/supervision/crash.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/threads/thread-group.ts'
-import type { ThreadConfig, ThreadSpec } from '../runtime/threads/worker-host.ts'
+import type { ThreadConfig, ThreadSpec, WorkerHost } from '../runtime/threads/worker-host.ts'
 import { limits } from '../model/limits.ts'
 import { ReadCache } from '../storage/read-cache.ts'
 import type { Epoch } from '../storage/dot-clock.ts'
@@ -26,16 +26,17 @@ import type { User, UserTable } from '../model/access/user-table.ts'
 import { patience } from '../model/patience.ts'
 import { runOutdated, runRefused } from './disk/cluster-file.ts'
 import { continuedOpening } from './embedded/shared-folder.ts'
+import { type AnswerOf, type ArgumentOf, sendCommand, type ThreadKind, type UpdateName } from './threads/command-protocol.ts'
 import { guestDoorThread } from './threads/embedded-bus.ts'
 import { epochsSettled, serveEpochs, settleEpochs } from './threads/epoch-port.ts'
 import type { Fault as Injection } from './threads/fault-injection.ts'
 import { type HostUse, hostUse } from './threads/host-use.ts'
 import { embeddedHeapOf, hostHeapOf } from './threads/thread-heaps.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
-import { ampleRoom, type HostRoom } from '../model/load/room-gauge.ts'
+import type { HostRoom } from '../model/load/room-gauge.ts'
 import { withStall } from '../ops/cluster/readiness.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
-import { usersAccepted, usersChanged } from './security/host-users.ts'
+import { usersChanged } from './security/host-users.ts'
 import { HostRelays } from './nats/host-relays.ts'
 import { HostStartError } from './host-start-error.ts'
 import type { Key } from '../model/key.ts'
@@ -83,6 +84,9 @@ export interface HostThreadEvents {
   usersChanged(table: UserTable): void
 }
 
+/** The latest argument of each update, and the threads that it is for. */
+type LatestUpdates = { [Name in UpdateName]?: { readonly argument: ArgumentOf<Name>; readonly threads: readonly WorkerHost[] } }
+
 function withBusPort({ config, transfer = [] }: ThreadConfig, busPort: MessagePort | undefined): ThreadConfig {
   return {
     config: { ...(config as CommonSettings), busPort },
@@ -128,12 +132,7 @@ export class HostThreads {
   readonly #fail: HostThreadEvents['fail']
   #place: HostPlace | undefined
   #relays: HostRelays | undefined
-  #renewedTls: TlsMaterial | undefined
-  #users: readonly User[] | undefined
-  #room = ampleRoom
-  #stall: string | undefined
-  #isAside = true
-  #takesGuests = false
+  readonly #latest: LatestUpdates = {}
   httpPort: number
 
   constructor(
@@ -168,7 +167,7 @@ export class HostThreads {
       else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
     const options: ThreadGroupOptions = { host: host.name, clock: systemClock, log, incarnationBase, onGiveUp: fail, onTold }
-    const thread = (name: string, kind: 'system' | 'data' | 'api', configure: () => ThreadConfig): ThreadSpec => ({
+    const thread = (name: string, kind: ThreadKind, configure: () => ThreadConfig): ThreadSpec => ({
       name,
       module: moduleOf(`${kind}-thread`),
       configure: () => withBusPort(configure(), embedding?.exchange.attach(threadAddressOf(host.name, name))),
@@ -220,8 +219,8 @@ export class HostThreads {
 
   async #startGroup(): Promise<void> {
     await this.#group.start()
-    this.tellStall(this.#stall)
-    this.httpPort = (await this.#group.thread('api')?.command('port', undefined, patience.stepMs)) as number
+    this.tellStall(this.#latest.stall?.argument)
+    if (!this.#isEmbedded) this.httpPort = await sendCommand(this.#thread('api'), 'port', undefined, patience.stepMs)
   }
 
   /** The directory has lost writes. The new uid is durable on return. Threads that run start again under it, with the same data. */
@@ -262,12 +261,9 @@ export class HostThreads {
     await this.#group.thread('api')?.stop()
     const lasts = new Map<number, Epoch>()
     await Promise.all(
-      Array.from({ length: this.#threads }, async (_, index) => {
-        const last = await this.#group
-          .thread(`data-${index}`)
-          ?.command('close', undefined, patience.stepMs)
-          .catch(() => undefined)
-        if (last !== undefined) lasts.set(index, last as Epoch)
+      this.#dataThreads.map(async (thread, index) => {
+        const last = await sendCommand(thread, 'close', undefined, patience.stepMs).catch(() => undefined)
+        if (last !== undefined) lasts.set(index, last)
       })
     )
     await this.abandon()
@@ -300,10 +296,10 @@ export class HostThreads {
   async readiness(): Promise<HostReadiness> {
     if (this.#isEmbedded) {
       const missing = this.#group.threads().flatMap(({ name, state }) => (state === 'running' ? [] : [`${name} is ${state}`]))
-      return withStall({ ready: missing.length === 0, missing, serves: missing.length === 0 }, this.#stall)
+      return withStall({ ready: missing.length === 0, missing, serves: missing.length === 0 }, this.#latest.stall?.argument)
     }
     try {
-      return (await this.#group.thread('api')?.command('readiness', undefined, readinessMsMax)) as HostReadiness
+      return await sendCommand(this.#thread('api'), 'readiness', undefined, readinessMsMax)
     } catch {
       return { ready: false, missing: ['its HTTP door does not answer'], serves: false, strain: 'late' }
     }
@@ -314,10 +310,12 @@ export class HostThreads {
   }
 
   /** Sends a command to all threads that serve clients. @returns the answers that arrive in time */
-  async answers<T>(command: 'load' | 'links'): Promise<readonly T[]> {
+  async answers<Name extends 'load' | 'links'>(command: Name): Promise<readonly AnswerOf<Name>[]> {
     const serving = this.#group.threads().filter(({ name, state }) => state === 'running' && name !== 'system')
-    const heard = await Promise.all(serving.map(thread => thread.command(command, undefined, answerMsMax).catch(() => undefined)))
-    return heard.filter(answer => answer !== undefined) as T[]
+    const heard = await Promise.all(
+      serving.map(thread => sendCommand(thread, command, undefined, answerMsMax).catch(() => undefined))
+    )
+    return heard.filter(answer => answer !== undefined)
   }
 
   get names(): readonly string[] {
@@ -326,9 +324,7 @@ export class HostThreads {
 
   /** @throws the thread does not exist, is not running, ends meanwhile, or does not answer in time */
   async profile(thread: string, order: ProfileOrder): Promise<Uint8Array> {
-    const worker = this.#group.thread(thread)
-    if (worker === undefined) throw new Error(`there is no thread ${thread}`)
-    return (await worker.command('profile', order, order.seconds * 1_000 + profileMsMax)) as Uint8Array
+    return await sendCommand(this.#thread(thread), 'profile', order, order.seconds * 1_000 + profileMsMax)
   }
 
   /** Passes on an operator's order to an actor. @throws as `profile` */
@@ -341,31 +337,29 @@ export class HostThreads {
         `there are no actors with a mailbox on a thread ${thread.slice(0, 64)}: expected one of ${threads}`
       )
     }
-    return (await worker.command('actor', order)) as ActorAnswer | Fault
+    return await sendCommand(worker, 'actor', order)
   }
 
   /** Passes on an order to the recorder of a thread. @throws as `profile` */
   async record(thread: string, order: RecordOrder): Promise<FoundActors | undefined> {
     const worker = this.#group.thread(thread)
-    return (await worker?.command('record', order)) as FoundActors | undefined
+    return worker && (await sendCommand(worker, 'record', order))
   }
 
   /** Makes all threads use a renewed certificate. @throws a thread did not answer */
   async renewTls(tls: TlsMaterial): Promise<void> {
-    this.#renewedTls = tls
-    await this.#tellRunning('tls', tls)
+    await this.#update(this.#group.threads(), 'tls', tls)
   }
 
   /** Makes all threads let in these users and no others. @throws a thread did not answer */
   async renewUsers(users: readonly User[]): Promise<void> {
-    this.#users = users
-    await this.#tellRunning('users', users)
+    await this.#update(this.#group.threads(), 'users', users)
   }
 
   /** Lets the host confirm changes of users up to this table. @throws the system thread did not answer */
   async confirmUsers(table: UserTable): Promise<void> {
     const system = this.#group.thread('system')
-    if (system?.state === 'running') await system.command(usersAccepted, table, patience.stepMs)
+    if (system?.state === 'running') await sendCommand(system, 'users-accepted', table, patience.stepMs)
   }
 
   /**
@@ -373,37 +367,31 @@ export class HostThreads {
    * @throws a thread did not answer
    */
   async tellRoom(room: Readonly<HostRoom>): Promise<void> {
-    this.#room = room
-    const running = this.#group.threads().filter(({ name, state }) => name.startsWith('data-') && state === 'running')
-    await Promise.all(running.map(thread => thread.command('room', room, patience.stepMs)))
+    await this.#update(this.#dataThreads, 'room', room)
   }
 
   /** See `withStall`. An api thread that is starting learns it later. */
   tellStall(stall: string | undefined): void {
-    this.#stall = stall
-    const api = this.#group.thread('api')
-    if (api?.state === 'running') api.command('stall', stall, patience.stepMs).catch(() => {})
+    this.#update(this.#isEmbedded ? [] : [this.#thread('api')], 'stall', stall).catch(() => {})
   }
 
   /** Tells other hosts and clients whether to avoid this one. A system thread that is being replaced learns it later. */
   async standAside(isAside: boolean): Promise<void> {
-    this.#isAside = isAside
-    await this.#group
-      .thread('system')
-      ?.command('aside', isAside, answerMsMax)
-      .catch(() => {})
+    await this.#update([this.#thread('system')], 'aside', isAside, answerMsMax).catch(() => {})
   }
 
   /** Opens the socket of a shared store, or stops taking its requests for good. @throws the socket cannot be opened */
   async takeGuests(takesGuests: boolean): Promise<void> {
-    if (takesGuests === this.#takesGuests) return
-    this.#takesGuests = takesGuests
-    await this.#group.thread(guestDoorThread)?.command('guests', takesGuests, patience.stepMs)
+    if (takesGuests === (this.#latest.guests?.argument ?? false)) return
+    // Unlike `#update`, this fails if the thread is not running. A restarted thread has no socket to close.
+    if (takesGuests) this.#latest.guests = { argument: true, threads: [this.#thread(guestDoorThread)] }
+    else delete this.#latest.guests
+    await sendCommand(this.#thread(guestDoorThread), 'guests', takesGuests, patience.stepMs)
   }
 
   /** See `restateVersion`. @throws the version may still be the old one */
   async restateVersion(): Promise<void> {
-    if ((await this.#group.thread('system')?.command('version', undefined, patience.stepMs)) !== true)
+    if (!(await sendCommand(this.#thread('system'), 'version', undefined, patience.stepMs)))
       throw new Error('the host has not saved its list of members yet')
   }
 
@@ -412,40 +400,50 @@ export class HostThreads {
    * @returns whether all records use it; undefined if no thread was told, because one is not running
    */
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean | undefined> {
-    const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
+    const threads = this.#dataThreads
     if (threads.some(({ state }) => state !== 'running')) return undefined
-    return (await Promise.all(threads.map(thread => thread.command('keys', keys, patience.stepMs)))).every(
+    return (await Promise.all(threads.map(thread => sendCommand(thread, 'keys', keys, patience.stepMs)))).every(
       isDone => isDone === true
     )
   }
 
-  /** Sends a command to the running threads. A thread that is still starting gets it later, from `#replaced`. */
-  async #tellRunning(command: 'tls' | 'users', argument: unknown): Promise<void> {
-    const running = this.#group.threads().filter(thread => thread.state === 'running')
-    await Promise.all(running.map(thread => thread.command(command, argument, patience.stepMs)))
+  /** Sends an update to those of the threads that run. The others get it later, from `#replaced`. */
+  async #update<Name extends UpdateName>(
+    threads: readonly WorkerHost[],
+    name: Name,
+    argument: ArgumentOf<Name>,
+    timeoutMs: number = patience.stepMs
+  ): Promise<void> {
+    Object.assign(this.#latest, { [name]: { argument, threads } })
+    const running = threads.filter(({ state }) => state === 'running')
+    await Promise.all(running.map(thread => sendCommand(thread, name, argument, timeoutMs)))
   }
 
-  /** Updates a restarted thread: certificate, users and disk space may have changed since it got its settings. */
+  /** Repeats the updates to a restarted thread, whose settings may be older or lack them. */
   #replaced(name: string): void {
-    const thread = this.#group.thread(name)
-    const room = name.startsWith('data-') && this.#room.fullShare > 0 ? this.#room : undefined
-    const guests = name === guestDoorThread && this.#takesGuests ? true : undefined
-    if (name === 'api') this.tellStall(this.#stall)
-    if (name === 'system') void this.standAside(this.#isAside)
-    for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room, guests })) {
-      if (argument === undefined) continue
-      thread
-        ?.command(command, argument, patience.stepMs)
-        .catch((error: Error) => this.#log.warn({ thread: name, error: error.message }, `a thread did not accept new ${command}`))
+    const thread = this.#thread(name)
+    for (const [update, { argument, threads }] of Object.entries(this.#latest)) {
+      if (!threads.includes(thread)) continue
+      sendCommand(thread, update as UpdateName, argument, patience.stepMs).catch((error: Error) =>
+        this.#log.warn({ thread: name, error: error.message }, `a thread did not accept new ${update}`)
+      )
     }
   }
 
   inject(thread: string, injected: Injection): void {
+    const worker = this.#group.thread(thread)
     // A thread that is broken does not answer.
-    this.#group
-      .thread(thread)
-      ?.command('fault', injected)
-      .catch(() => {})
+    if (worker !== undefined) sendCommand(worker, 'fault', injected).catch(() => {})
+  }
+
+  #thread(name: string): WorkerHost {
+    const thread = this.#group.thread(name)
+    if (thread === undefined) throw new Error(`there is no thread ${name}`)
+    return thread
+  }
+
+  get #dataThreads(): readonly WorkerHost[] {
+    return this.#group.threads().filter(({ name }) => name.startsWith('data-'))
   }
 
   /** Ends the host instead of starting a thread, which would open whatever is at the directory's path now. */
@@ -480,7 +478,7 @@ export class HostThreads {
       runId: this.#runId,
       unsettled: this.#identity.unsettled,
       // If all threads start over, `#replaced` ends this once they run.
-      isAside: this.#isAside || this.#group.threads().every(({ state }) => state !== 'running'),
+      isAside: (this.#latest.aside?.argument ?? true) || this.#group.threads().every(({ state }) => state !== 'running'),
       natsUrl: nats,
       httpUrl: this.#isEmbedded
         ? ''
@@ -513,7 +511,7 @@ export class HostThreads {
     }
     const config: DataThreadSettings = {
       ...common,
-      users: this.#users ?? common.users,
+      users: this.#latest.users?.argument ?? common.users,
       index,
       generation: this.#identity.generation,
       isContinued: this.#identity.isContinued,
@@ -532,7 +530,7 @@ export class HostThreads {
 
   #configureApi(): ThreadConfig {
     const { common } = this.#known
-    const config: ApiThreadSettings = { ...common, users: this.#users ?? common.users, httpPort: this.httpPort }
+    const config: ApiThreadSettings = { ...common, users: this.#latest.users?.argument ?? common.users, httpPort: this.httpPort }
     return { config }
   }
 }

@@ -12,7 +12,6 @@ import {
 } from '../actors/ring/system-resources.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
-import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import type { UserTable } from '../model/access/user-table.ts'
 import { versionWithRange } from '../model/wire-version.ts'
 import { logOf, logOfActors } from '../ops/log/log-parts.ts'
@@ -27,10 +26,11 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { runPortIn } from './disk/cluster-file.ts'
 import { FileWriter } from './disk/file-writer.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
-import { usersAccepted, usersChanged } from './security/host-users.ts'
+import { usersChanged } from './security/host-users.ts'
 import { usersFileIn } from './security/users-file.ts'
 import { epochsSettled } from './threads/epoch-port.ts'
-import { breakThread, type Fault } from './threads/fault-injection.ts'
+import { serveCommands } from './threads/command-protocol.ts'
+import { breakThread } from './threads/fault-injection.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './threads/thread-settings.ts'
 import { HeldDirectory } from '../storage/directory/held-directory.ts'
@@ -143,19 +143,18 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
       operations.close()
       return system.stop()
     },
-    command(name, argument) {
-      if (name === 'tls') return renewTls(settings, argument as TlsMaterial)
-      if (name === 'users') return undefined
-      if (name === 'version') return clusterFile.restateVersion()
-      if (name === 'aside') {
-        isAside = argument as boolean
-        return system.signal<GossipMessage>(gossipAgentOf(host.name), { kind: 'publish' })
-      }
-      if (name === usersAccepted) return void (usersInUse = argument as UserTable)
-      if (operations.knows(name)) return operations.command(name, argument)
-      if (name !== 'fault' || !settings.takesFaults) throw new Error(`the system thread knows no command ${name}`)
-      return breakThread(argument as Fault)
-    },
+    command: serveCommands('system', {
+      ...operations.handlers,
+      tls: renewed => renewTls(settings, renewed),
+      users: () => {},
+      version: () => clusterFile.restateVersion(),
+      aside(standsAside) {
+        isAside = standsAside
+        system.signal<GossipMessage>(gossipAgentOf(host.name), { kind: 'publish' })
+      },
+      'users-accepted': table => void (usersInUse = table),
+      fault: fault => (settings.takesFaults ? breakThread(fault) : undefined)
+    }),
     async stop() {
       operations.close()
       await system.stop()

@@ -197,9 +197,6 @@ async function connectionsOf(
   includesOpen: boolean
 ): Promise<HostConnections> {
   const shown = (connections: readonly PeerConnection[]) => connections.filter(({ isOpen }) => includesOpen || !isOpen)
-  const [routed, links] = await Promise.all([
-    routes?.connections().catch(() => undefined),
-    threads.answers<readonly PeerConnection[]>('links')
-  ])
+  const [routed, links] = await Promise.all([routes?.connections().catch(() => undefined), threads.answers('links')])
   return { routes: routed === undefined ? null : shown(routed), links: shown(worstOfPeers(links.flat())) }
 }

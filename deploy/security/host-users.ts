@@ -10,8 +10,6 @@ import { usersFileIn } from './users-file.ts'
 
 /** Name of the event in which the system thread sends all users, at its start and after a change. */
 export const usersChanged = 'users-changed'
-/** Name of the command that tells the system thread which users the doors have accepted. */
-export const usersAccepted = 'users-accepted'
 
 /** How long to wait before retrying when a door did not accept the users. */
 const retryMs = 500
