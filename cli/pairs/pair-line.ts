@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer'
 import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../model/json-text.ts'
-import { bytesType, jsonType, textOfBytes } from '../../api/json-value.ts'
+import { bytesType, jsonType, parseJson, textOfBytes } from '../../api/json-value.ts'
 import { withoutFence } from '../../model/consistent/lock-holder.ts'
 import { isFault } from '../../model/fault.ts'
 import { bucketFault, keyFault, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Found, Version } from '../connection/cluster.ts'
-import { base64Of, bytesOfBase64, parsedJson, shownKey } from '../text/pair-text.ts'
+import { base64Of, bytesOfBase64, shownKey } from '../text/pair-text.ts'
 import { begins, utf8Mark } from './first-bytes.ts'
 
 /** A pair as one line of NDJSON describes it. */
@@ -105,7 +105,8 @@ function valueMembers(bucket: string, { value, contentType: stored }: Version): 
   const contentType = bucket === lockBucket ? withoutFence(stored) : stored
   // A newline would end the line, and an import drops white space around a value. Such values are exported as base64.
   const fitsLine = !value.includes(0x0a) && !value.includes(0x0d) && !isSpace(value[0] ?? 0) && !isSpace(value.at(-1) ?? 0)
-  if (contentType === jsonType && fitsLine && parsedJson(value) !== undefined) {
+  // So is a value with a byte order mark, which is not valid inside a line.
+  if (contentType === jsonType && fitsLine && isUtf8(value) && parseJson(textOfBytes(value)) !== undefined) {
     return `"value":${textOfBytes(value)}`
   }
   const type = contentType === bytesType ? '' : `,"content_type":${JSON.stringify(contentType)}`

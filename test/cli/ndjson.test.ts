@@ -89,6 +89,17 @@ t.test('pair lines: any JSON value → stored as the exact bytes in the line', a
   )
 })
 
+t.test('pair lines: JSON after a byte order mark → exported as valid JSON, and read back with the mark', async t => {
+  const text = '\ufeff{"a":1}'
+  for (const value of [Buffer.from(text), Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()]) {
+    const versions = [{ value, contentType: 'application/json' }] as const
+    const line = lineOfPair('default', bytes('k'), { versions, context: '', strength: 'strong', receipt: undefined }, true, 0)
+    t.doesNotThrow(() => JSON.parse(line))
+    const back = pairOfLine(bytes(line.trimEnd()), 'default')
+    t.same([Buffer.from(back.value), back.contentType], [value, 'application/json'])
+  }
+})
+
 t.test('pair lines: any stored pair → its exported line reads back as the same key, value and type', async () => {
   const type = fc.constantFrom('application/json', 'application/octet-stream', 'text/plain; charset=utf-8', 'image/png')
   const spaced = fc.constantFrom('{\n"a": 1}', '0 ', ' 0', '\t[]', '{}\t').map(bytes)
