@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import { fillableBytes } from './disk-space.ts'
 import { replaceFile } from './durable-file.ts'
 import { HeldDirectory } from './held-directory.ts'
@@ -25,6 +26,27 @@ const checksAfterFailure = 60
 /** What each borrower has to leave in the reserve. The table leaves room for the host's small files, and those for a start. */
 const keptBytes = Object.freeze({ table: 2 * 1024 * 1024, file: 1.25 * 1024 * 1024 })
 
+/** After this time, the holder of the lock is considered terminated, and the lock is taken over. */
+const lockMsMax = 3_000
+const lockKey = 'carillon.reserve-lock'
+/** 1 while a thread resizes a reserve. The threads of a host inherit it from the main thread. */
+const lock = (getEnvironmentData(lockKey) as Int32Array | undefined) ?? new Int32Array(new SharedArrayBuffer(4))
+setEnvironmentData(lockKey, lock)
+
+/**
+ * The main thread borrows for the table, and the system thread for its files. If one truncated to a size that it had read before
+ * the other's loan, it would free too little, or extend the file with a hole that holds no space.
+ */
+function withLock<T>(resize: () => T): T {
+  while (Atomics.exchange(lock, 0, 1) === 1) if (Atomics.wait(lock, 0, 1, lockMsMax) === 'timed-out') break
+  try {
+    return resize()
+  } finally {
+    Atomics.store(lock, 0, 0)
+    Atomics.notify(lock, 0)
+  }
+}
+
 /** A file that holds disk space back, for what must not fail on a full disk. Each borrower has an object of its own. */
 export class Reserve {
   readonly path: string
@@ -48,11 +70,13 @@ export class Reserve {
 
   /** Frees space, which the borrower should take at once, before the logs do. @returns false if it has too little */
   lend(bytes: number, borrower: keyof typeof keptBytes): boolean {
-    const leftBytes = this.bytes - bytes
-    if (leftBytes < keptBytes[borrower]) return false
-    truncateSync(this.path, leftBytes)
-    this.#lentBytes += bytes
-    return true
+    return withLock(() => {
+      const leftBytes = this.bytes - bytes
+      if (leftBytes < keptBytes[borrower]) return false
+      truncateSync(this.path, leftBytes)
+      this.#lentBytes += bytes
+      return true
+    })
   }
 
   /** Takes back as much of the lent space as the disk has. Call it as soon as some is freed. */
@@ -62,10 +86,18 @@ export class Reserve {
 
   /** @returns the bytes that did fit */
   grow(bytes: number): number {
-    const before = this.bytes
-    // Random, since zeros take no space on a file system that compresses.
-    failureOf(() => appendFileSync(this.path, randomBytes(bytes), { mode: 0o600 }))
-    return this.bytes - before
+    return withLock(() => {
+      const before = this.bytes
+      // Random, since zeros take no space on a file system that compresses.
+      failureOf(() => appendFileSync(this.path, randomBytes(bytes), { mode: 0o600 }))
+      return this.bytes - before
+    })
+  }
+
+  shrinkTo(bytes: number): void {
+    withLock(() => {
+      if (this.bytes > bytes) truncateSync(this.path, bytes)
+    })
   }
 }
 
@@ -79,7 +111,7 @@ export function watchReserve(directory: string, countParts: () => number): () =>
       parts ||= countParts()
       const [size, fullBytes] = [reserve.bytes, reserveBytes + parts * partBytes]
       // A borrower has given back what was refilled meanwhile.
-      if (size > fullBytes) truncateSync(reserve.path, fullBytes)
+      if (size > fullBytes) reserve.shrinkTo(fullBytes)
       if (size >= fullBytes) return
       const room = size + fillableBytes(directory)
       const wanted = Math.max(
@@ -90,7 +122,7 @@ export function watchReserve(directory: string, countParts: () => number): () =>
       HeldDirectory.checkAround(reserve.path)
       if (reserve.grow(wanted - size) === wanted - size) return
       const wasFilledMeanwhile = fillableBytes(directory) < tight.freeBytesMin
-      truncateSync(reserve.path, size)
+      reserve.shrinkTo(size)
       if (wasFilledMeanwhile) return
     } catch {
       // The directory cannot be used, which writes report.

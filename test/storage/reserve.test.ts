@@ -1,5 +1,7 @@
+import { once } from 'node:events'
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { replaceWithReserve, Reserve, watchReserve } from '../../storage/directory/reserve.ts'
 import { unlessMounting } from '../abilities.ts'
@@ -33,6 +35,26 @@ t.test(
     t.equal(statSync(reserve).size, 8 * mebibyte, 'it is refilled once there is room')
   }
 )
+
+t.test('reserve: two threads borrow at once → it shrinks by all that it has lent', async t => {
+  const [directory, loans] = [t.testdir(), 2_000]
+  const reserve = new Reserve(directory)
+  reserve.grow(4 * mebibyte)
+  const module = new URL('../../storage/directory/reserve.js', import.meta.url).href
+  const workerData = { module, directory, loans, started: new Int32Array(new SharedArrayBuffer(4)) }
+  const borrower = `
+    const { module, directory, loans, started } = require('node:worker_threads').workerData
+    import(module).then(({ Reserve }) => {
+      const reserve = new Reserve(directory)
+      Atomics.add(started, 0, 1)
+      Atomics.notify(started, 0)
+      Atomics.wait(started, 0, 1)
+      for (let loan = 0; loan < loans; loan++) reserve.lend(512, 'file')
+    })`
+  const borrow = () => once(new Worker(borrower, { eval: true, workerData }), 'exit')
+  await Promise.all([borrow(), borrow()])
+  t.equal(reserve.bytes, 4 * mebibyte - 2 * loans * 512)
+})
 
 for (const [cause, refilledBytes] of [
   ['another program’s files', 8 * mebibyte],
