@@ -18,6 +18,7 @@ import { MovesPage } from './pages/moves.tsx'
 import { OverviewPage } from './pages/overview.tsx'
 import { UsersPage } from './pages/users.tsx'
 import { Empty } from './parts/card.tsx'
+import { Ways } from './parts/concerns.tsx'
 import { HostNames } from './parts/host-name.tsx'
 import { iconOf, Mark } from './parts/mark.tsx'
 import { WithCode } from './parts/notes.tsx'
@@ -133,15 +134,16 @@ export function App() {
 }
 
 /** Links to the remedy on the overview. If that would only lead back to this page, it gives the remedy itself. */
-function Problem({ concern: { level, title, next, link }, page }: { readonly concern: Concern; readonly page: Page }) {
+function Problem({ concern: { level, title, next, ways, link }, page }: { readonly concern: Concern; readonly page: Page }) {
   const leadsHere = link?.[0].split('?', 1)[0] === hashOf(page.name)
+  const remedy = ways === undefined ? <WithCode text={next} /> : <Ways ways={ways} />
   return (
-    <p class={`problem ${level}`} role="status">
+    <div class={`problem ${level}`} role="status">
       <strong>
         <WithCode text={oneLine(title)} />.
       </strong>{' '}
-      {leadsHere ? <WithCode text={next} /> : <a href={hashOf('')}>See what to do</a>}
-    </p>
+      {leadsHere ? remedy : <a href={hashOf('')}>See what to do</a>}
+    </div>
   )
 }
 

@@ -1,5 +1,6 @@
 import { isGone, type Member } from './membership/membership.ts'
 import { doubtfulZoneOf } from './membership/misplacement.ts'
+import { type Advice, adviceOf, type Way, way } from './remedy.ts'
 import { freeSeat } from './ring/seat.ts'
 import { defaultZone, type Placement } from './ring/teams.ts'
 import { wireOfCheckedChanges, wireRangeOf } from './wire-version.ts'
@@ -14,12 +15,12 @@ export interface KeptSettings {
 }
 
 /** How an operator gets what the setting was meant to do. */
-const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | number) => string>> = {
-  zone: () => 'let the host leave and join again, as in docs/zones.md#give-a-cluster-zones',
-  weight: (host, weight) => `run carillon weight ${host} ${weight} and carillon commit`,
-  partitions: () => 'restore a backup into a new cluster',
-  placement: () => 'restore a backup into a new cluster',
-  replicas: () => 'change the n of each bucket, as in docs/growing.md#change-the-n-of-a-bucket'
+const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | number) => Way>> = {
+  zone: () => way('or let the host leave and join again, as in docs/zones.md#give-a-cluster-zones'),
+  weight: (host, weight) => way('or change the weight in the ring', `carillon weight ${host} ${weight}`, 'carillon commit'),
+  partitions: () => way('or restore a backup into a new cluster'),
+  placement: () => way('or restore a backup into a new cluster'),
+  replicas: () => way('or change the n of each bucket, as in docs/growing.md#change-the-n-of-a-bucket')
 }
 
 const keptSettingNames = Object.freeze(Object.keys(ways) as (keyof KeptSettings)[])
@@ -29,13 +30,13 @@ export function overruledSettings(
   host: string,
   configured: Partial<KeptSettings>,
   kept: KeptSettings
-): { readonly detail: string; readonly remedy: string }[] {
+): (Advice & { readonly detail: string })[] {
   return keptSettingNames.flatMap(name => {
     const wanted = configured[name]
     if (wanted === undefined || wanted === kept[name]) return []
     return {
       detail: `${name} is set to ${wanted}, but the ring keeps ${kept[name]}`,
-      remedy: `set ${name} to ${kept[name]} for the next start, or ${ways[name](host, wanted)}`
+      ...adviceOf([way(`set ${name} to ${kept[name]} for the next start`), ways[name](host, wanted)])
     }
   })
 }

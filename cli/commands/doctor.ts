@@ -40,7 +40,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
 cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. A remedy
-with several ways also has ways: [{text, commands}]. Later releases may add codes; docs/findings.md lists those of this one.`
+with commands also has ways: [{text, commands}]. Later releases may add codes; docs/findings.md lists those of this one.`
 
 /** Changes nothing. Exits with status 1 if there are problems; warnings alone leave it at 0. */
 export function define(command: Command, terminal: Terminal): void {

@@ -1,10 +1,12 @@
 import { durationText, listed } from '../../api/wording.ts'
+import { type Advice, adviceOf, type Way, way } from '../../model/remedy.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import { absentNames, awayNames, hasStopped, hostCounts } from '../../ops/cluster/host-states.ts'
-import type { Finding, Way } from '../../ops/findings/finding.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
+import { outageWays } from '../../ops/findings/host-ways.ts'
 import { outlookFindings } from '../../ops/findings/outlook-findings.ts'
 import { reasonRows } from '../../ops/findings/reason-rows.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
@@ -160,8 +162,12 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
   return link === undefined ? {} : { link }
 }
 
+function nextOf({ remedy, ways }: Advice): Pick<Concern, 'next' | 'ways'> {
+  return { next: sentence(remedy), ...(ways && { ways: ways.map(({ text, commands }) => way(sentenceCase(text), ...commands)) }) }
+}
+
 export function findingConcern(finding: Finding): Concern {
-  const { severity, code, hosts, detail, headline = detail, remedy } = finding
+  const { severity, code, hosts, detail, headline = detail } = finding
   return {
     level: levels[severity],
     code,
@@ -169,7 +175,7 @@ export function findingConcern(finding: Finding): Concern {
     title: hosts.length === 0 ? sentenceCase(headline) : `${listed(hosts)}: ${headline}`,
     since: undefined,
     cause: sentence(detail.slice(`${headline}: `.length) || causeOf(finding)),
-    next: sentence(remedy),
+    ...nextOf(finding),
     ...linkOf(code, hosts)
   }
 }
@@ -177,7 +183,6 @@ export function findingConcern(finding: Finding): Concern {
 function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonly HostChange[]): Concern {
   const { code, host, detail } = reason
   const hosts = host === null ? [] : [host]
-  const { remedy, ways } = remedyOf(reason, cluster)
   return {
     level: levels[rowOf(reason).severity],
     code,
@@ -185,8 +190,7 @@ function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonl
     title: code === 'healed_to_two' ? sentenceCase(detail) : detail,
     since: host === null || code !== 'host_away' ? undefined : awaySince(changes, host),
     cause: sentence(rowOf(reason).knownCause?.(reason) ?? causeOf(reason)),
-    next: sentence(remedy),
-    ...(ways && { ways: ways.map(way => ({ ...way, text: sentenceCase(way.text) })) }),
+    ...nextOf(remedyOf(reason, cluster)),
     ...(code === 'host_away' ? replacingLink(cluster, host) : linkOf(code, hosts)),
     ...(strainIn(reason) && { link: ['#/load', 'Show the load'] as const })
   }
@@ -278,10 +282,10 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   }
   if (down === 0 && stopped.length === 0)
     return { ...about, next: 'Wait a few seconds: they will be up again, or considered down.' }
-  const search = `Look for what they have in common${isZone ? ', since all of them are in one zone' : ''}.`
+  const search = way(`look for what they have in common${isZone ? ', since all of them are in one zone' : ''}`)
   return {
     ...about,
-    next: `${stopped.length > 0 ? 'Start' : `${search} Then start`} them again: they catch up by themselves.`,
+    ...nextOf(adviceOf([...(stopped.length > 0 ? [] : [search]), ...outageWays(cluster, hosts)])),
     link: ['#/moves', 'If they will never return']
   }
 }

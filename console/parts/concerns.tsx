@@ -1,4 +1,4 @@
-import type { Way } from '../../ops/findings/finding.ts'
+import type { Way } from '../../model/remedy.ts'
 import type { Concern } from '../model/attention.ts'
 import { counted, oneLine, visible } from '../model/text.ts'
 import { SinceText, WithCode } from './notes.tsx'
@@ -52,23 +52,21 @@ function ConcernItem({ concern: { level, title, since, cause, next, ways, link, 
   )
 }
 
-function Ways({ ways }: { readonly ways: readonly Way[] }) {
+/** A remedy as a list, with each command on a line of its own. */
+export function Ways({ ways }: { readonly ways: readonly Way[] }) {
   return (
-    <>
+    <ul class="ways" aria-label="What to do">
       {ways.map(({ text, commands }, at) => (
-        <div key={text}>
-          <p>
-            {at === 0 && <span class="muted">Next: </span>}
-            <WithCode text={`${text}${commands.length === 0 ? '.' : ':'}`} />
-          </p>
+        <li key={at}>
+          <WithCode text={`${text}${commands.length === 0 ? '.' : ':'}`} />
           {commands.map(command => (
             <pre key={command} class="command">
               {visible(command)}
             </pre>
           ))}
-        </div>
+        </li>
       ))}
-    </>
+    </ul>
   )
 }
 

@@ -1,4 +1,5 @@
 // The console shows these words, so this runs in a browser, too.
+import { type Advice, adviceOf, way } from '../remedy.ts'
 import type { Misplacement } from './misplacement.ts'
 
 /** The commands that let a host in as it is, each as the words after `carillon`. Only a host that waits has some. */
@@ -13,7 +14,7 @@ export function differenceOf({ kind, value, expected }: Misplacement): string {
 }
 
 /** The words for the host's own log, and for the health of the cluster. */
-export function misplacementText(found: Misplacement): { readonly detail: string; readonly remedy: string } {
+export function misplacementText(found: Misplacement): Advice & { readonly detail: string } {
   const { host, stage, setting, value, expected } = found
   const correction = `restart ${host} with the right ${setting}, such as ${expected[0]}`
   switch (stage) {
@@ -26,13 +27,16 @@ export function misplacementText(found: Misplacement): { readonly detail: string
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
       return {
         detail: `${host} waits: ${differenceOf(found)}`,
-        remedy: `${correction}. If ${value} is right, run ${commands.join(', then ')}`
+        ...adviceOf([way(correction), way(`if ${value} is right, let it join`, ...commands)])
       }
     }
     default:
       return {
         detail: `${host} seems to lack the setting zone: ${differenceOf(found)}`,
-        remedy: `start a host with the zone that ${host} should have, then run carillon leave ${host} and carillon commit; see docs/zones.md#a-forgotten-zone`
+        ...adviceOf([
+          way(`start a host with the zone that ${host} should have; see docs/zones.md#a-forgotten-zone`),
+          way(`then let ${host} leave`, `carillon leave ${host}`, 'carillon commit')
+        ])
       }
   }
 }

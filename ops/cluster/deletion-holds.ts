@@ -5,6 +5,7 @@ import type { StoreCore } from '../../api/requests/store-core.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type DeletionHold, type HoldCause, joinHolds } from '../../model/deletes/hold.ts'
+import { type Advice, adviceOf, type Remedy, way } from '../../model/remedy.ts'
 import { wireOfAll, wireOfCheckedChanges } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
 
@@ -24,15 +25,17 @@ function reportersOf({ name, threads }: HostView) {
 
 interface HoldWords {
   readonly why: string
-  readonly remedy: string
+  readonly remedy: Remedy
 }
 
 type Named = DeletionHold & { readonly host: string }
 
+const repair = way('start a repair', 'carillon repair')
+
 const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
   restore: ({ bucket }) => ({
     why: `a restore${bucket === undefined ? '' : ` of the bucket ${bucket}`} is open`,
-    remedy: 'if no restore is running, run it again to its end, or give it up with carillon restore --close'
+    remedy: [way('if no restore is running, run it again to its end, or give it up', 'carillon restore --close')]
   }),
   host_away: ({ host }) => ({
     why: `${host} is down`,
@@ -40,26 +43,28 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
   }),
   ring_changing: () => ({
     why: 'the ring is changing',
-    remedy: 'wait until the change is complete; carillon plan shows its progress'
+    remedy: [way('wait until the change is complete. To see its progress', 'carillon plan')]
   }),
   old_release: ({ host }) => ({ why: `${host} runs a release that cannot erase them`, remedy: `upgrade ${host}` }),
   hints: ({ host }) => ({
     why: `${host} keeps hints that it has not delivered`,
-    remedy: 'run carillon repair, and check that the hosts which the hints are for take writes'
+    remedy: [repair, way('then check that the hosts which the hints are for take writes')]
   }),
   datacenter_behind: ({ host }) => ({
     why: `${host} keeps writes that another datacenter lacks`,
-    remedy: 'let that datacenter catch up, or remove it if it will not return; carillon replication shows what it lacks'
+    remedy: [
+      way('let that datacenter catch up, or remove it if it will not return. To see what it lacks', 'carillon replication')
+    ]
   }),
   strays: ({ host }) => ({
     why: `${host} still has records that it no longer owns`,
-    remedy: `run carillon repair, and check that ${host} reaches the owners, and that they take writes`
+    remedy: [repair, way(`then check that ${host} reaches the owners, and that they take writes`)]
   }),
   damage: ({ host }) => ({
     why: `${host} has damaged records`,
-    remedy: `run carillon repair, and replace the disk of ${host} if the damage stays`
+    remedy: [repair, way(`then replace the disk of ${host} if the damage stays`)]
   }),
-  replicas_differ: () => ({ why: 'the replicas differ', remedy: 'run carillon repair' }),
+  replicas_differ: () => ({ why: 'the replicas differ', remedy: [repair] }),
   clock: ({ host }) => ({
     why: `the wall clock of ${host} is behind, or has jumped`,
     remedy: 'synchronise the clocks with NTP; a clock that has jumped is trusted again after an hour'
@@ -70,11 +75,11 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
   }),
   refused: ({ host, detail }) => ({
     why: `${host} refuses a step${detail === undefined ? '' : ` (${detail})`}`,
-    remedy: `check the disk of ${host}, and its log with carillon log`
+    remedy: [way(`check the disk of ${host}, and its log`, 'carillon log')]
   }),
   unproved: () => ({
     why: 'the owners cannot prove yet that they know all earlier writes',
-    remedy: 'run carillon repair, and look in carillon log for writes that a disk has refused'
+    remedy: [repair, way('then look for writes that a disk has refused', 'carillon log')]
   })
 }
 
@@ -91,6 +96,6 @@ export function holdText(hold: DeletionHold): string {
   return `${what} have waited for ${durationText(hold.seconds)} in ${where}, because ${wordsOf(hold).why}`
 }
 
-export function holdRemedy(hold: DeletionHold): string {
-  return wordsOf(hold).remedy
+export function holdAdvice(hold: DeletionHold): Advice {
+  return adviceOf(wordsOf(hold).remedy)
 }

@@ -1,6 +1,7 @@
 import { counted } from '../../api/wording.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
+import { type Advice, type Remedy, remedyIn, remedyText, type Way, way } from '../../model/remedy.ts'
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRow } from './health-row.ts'
 import { planCaveat } from './host-ways.ts'
@@ -16,10 +17,13 @@ export interface GroupNamed {
   readonly flags: string
 }
 
-const consumersRemedy = ({ group, flags }: GroupNamed): string =>
-  `start or add consumers, or run carillon groups remove ${group} ${flags} if it is no longer used`
+const consumersRemedy = ({ group, flags }: GroupNamed): Remedy => [
+  way('start or add consumers'),
+  way('or, if the group is no longer used, remove it', `carillon groups remove ${group} ${flags}`)
+]
 
-const majorityRemedy = (lowering: string): string => `ask only for a majority: carillon bucket set ${lowering}`
+const majorityWay = (lowering: string): Way => way('ask only for a majority', `carillon bucket set ${lowering}`)
+const otherwise = ({ text, commands }: Way): Way => ({ text: `or ${text}`, commands })
 
 /** The rows of the table of health for what the checks find in a cluster, and in the work of users' programs. */
 export const checkRows = {
@@ -37,19 +41,21 @@ export const checkRows = {
     severity: 'warning',
     mayRefuse: false,
     cause: 'other findings may be missing',
-    remedy: ({ command }) => (command === undefined ? 'upgrade the hosts' : `run carillon ${command}`)
+    remedy: ({ command }) => (command === undefined ? 'upgrade the hosts' : [way('check them separately', `carillon ${command}`)])
   }),
   host_slow: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'it is busy, or the network to it is slow',
-    remedy: 'check its load with carillon top, and the network from here to it'
+    remedy: [way('check the network from here to it, and its load', 'carillon top')]
   }),
   host_waiting: checkRow<{ host: string; cluster: ClusterOutline }>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'it was started with --newcomers wait, or the cluster makes newcomers wait. Healing can use it as a spare',
-    remedy: ({ host, cluster }) => `unless it is a spare, run carillon join ${host}, then carillon commit${planCaveat(cluster)}`
+    remedy: ({ host, cluster }) => [
+      way(`unless it is a spare, let it join${planCaveat(cluster)}`, `carillon join ${host}`, 'carillon commit')
+    ]
   }),
   healing_blocked: checkRow({
     severity: 'warning',
@@ -66,7 +72,7 @@ export const checkRows = {
       // The cluster's own number of replicas cannot be changed.
       return replicas >= 3
         ? 'add hosts until there are 3'
-        : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
+        : [way('with 3 hosts or more, raise the n of each bucket that is not consistent', 'carillon bucket set NAME n=3')]
     }
   }),
   zone_quorum: checkRow<{ zones: number }>({
@@ -79,7 +85,7 @@ export const checkRows = {
     severity: 'warning',
     mayRefuse: false,
     cause: 'its copies may share a zone with others, and the hosts may form no teams',
-    remedy: misplacement => misplacementText(misplacement).remedy
+    remedy: misplacement => remedyIn(misplacementText(misplacement))
   }),
   unreachable: checkRow({
     severity: 'problem',
@@ -110,16 +116,21 @@ export const checkRows = {
     severity: 'problem',
     mayRefuse: true,
     cause: 'these requests are refused',
-    remedy: ({ lowering }) => `bring the other hosts back${lowering === undefined ? '' : `, or ${majorityRemedy(lowering)}`}`,
-    workaround: ({ lowering }) => lowering && majorityRemedy(lowering)
+    remedy: ({ lowering }) => [
+      way('bring the other hosts back'),
+      ...(lowering === undefined ? [] : [otherwise(majorityWay(lowering))])
+    ],
+    workaround: ({ lowering }) => lowering && remedyText([majorityWay(lowering)])
   }),
   /** `lowering` is the bucket and the properties that fit the hosts, if it accepts them. */
   bucket_replicas: checkRow<{ missing: number; lowering: string | undefined }>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'a host holds at most one replica of a key',
-    remedy: ({ missing, lowering }) =>
-      `add ${counted(missing, 'host')}${lowering === undefined ? '' : `, or run carillon bucket set ${lowering}`}`
+    remedy: ({ missing, lowering }) => [
+      way(`add ${counted(missing, 'host')}`),
+      ...(lowering === undefined ? [] : [way('or ask for fewer replicas', `carillon bucket set ${lowering}`)])
+    ]
   }),
   bucket_resizing: checkRow<{ awaited: readonly string[] }>({
     severity: 'warning',
@@ -132,20 +143,25 @@ export const checkRows = {
     mayRefuse: false,
     cause: 'until then, the owner lacks these writes',
     remedy: ({ target, isAway }) =>
-      isAway ? `bring ${target} back` : 'run carillon repair --wait, and look for errors in the log of this host'
+      isAway
+        ? `bring ${target} back`
+        : [way('look for errors in the log of this host, and deliver the writes now', 'carillon repair --wait')]
   }),
   uncompared: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'its replicas may differ unnoticed',
-    remedy: 'see in carillon status whether the comparison advances; if not, look for errors in the logs of both hosts'
+    remedy: [
+      way('see whether the comparison advances', 'carillon status'),
+      way('if not, look for errors in the logs of both hosts')
+    ]
   }),
-  /** The remedy depends on what holds them: see `holdRemedy`. */
-  deletions_held: checkRow<{ remedy: string }>({
+  /** The remedy depends on what holds them: see `holdAdvice`. */
+  deletions_held: checkRow<Advice>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'they stay on the disks until every owner has agreed that they may go',
-    remedy: ({ remedy }) => remedy
+    remedy: remedyIn
   }),
   restarts: checkRow<{ host: string }>({
     severity: 'warning',
@@ -158,7 +174,7 @@ export const checkRows = {
     // Limits are the operator's choice, and say nothing about the keys.
     mayRefuse: false,
     cause: 'limits keep one client or bucket from slowing down the others',
-    remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
+    remedy: [way('see who it is', 'carillon log --level warn'), way('then raise the limit, or let that client send less')]
   }),
   user_expires: checkRow<{ user: string | undefined }>({
     // Access for a short time is a normal thing to give, so it must not make the doctor fail.
@@ -167,8 +183,8 @@ export const checkRows = {
     cause: 'hosts refuse all requests of a user whose access has expired',
     remedy: ({ user }) =>
       user === undefined
-        ? 'an admin sees who it is with carillon user list, and can extend the access'
-        : `if it is still needed, extend it: carillon user change ${user} --expires 90d`
+        ? [way('an admin can extend the access, and see whose it is', 'carillon user list')]
+        : [way('if it is still needed, extend it', `carillon user change ${user} --expires 90d`)]
   }),
   clients_uneven: checkRow({
     severity: 'warning',
@@ -185,42 +201,48 @@ export const checkRows = {
       'remove that obstacle: raise autoscale.hostsMax, make room on the disk, or check what starts the hosts. If the load is acceptable, raise the target'
   }),
   /** The remedy depends on the setting: see `overruledSettings`. */
-  setting_kept: checkRow<{ remedy: string }>({
+  setting_kept: checkRow<Advice>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'the ring keeps what a host had when it joined',
-    remedy: ({ remedy }) => remedy
+    remedy: remedyIn
   }),
-  jobs_parked: checkRow<{ retry: string }>({
+  jobs_parked: checkRow<{ retry: Way }>({
     severity: 'problem',
     mayRefuse: false,
     cause: 'they have used up their attempts, or have failed for good',
-    remedy: ({ retry }) => `fix the cause, then run ${retry}`
+    remedy: ({ retry }) => [retry]
   }),
-  jobs_failing: checkRow<{ retry: string; oldestMs: number }>({
+  jobs_failing: checkRow<{ retry: Way; oldestMs: number }>({
     severity: ({ oldestMs }) => (oldestMs > failingMsMax ? 'problem' : 'warning'),
     mayRefuse: false,
     cause: 'their last attempts have failed',
-    remedy: ({ retry }) => `fix the cause, then run ${retry}, or wait for the next attempts`
+    remedy: ({ retry }) => [retry, way('or fix the cause, and wait for the next attempts')]
   }),
   jobs_late: checkRow<{ bucket: string; oldestMs: number }>({
     severity: ({ oldestMs }) => (oldestMs > behindMsMax ? 'problem' : 'warning'),
     mayRefuse: false,
     cause: 'no worker handles them, or the workers are too few',
-    remedy: ({ bucket }) => `start or add workers that handle them; carillon jobs --bucket ${bucket} names them`
+    remedy: ({ bucket }) => [way('start or add workers that handle them. To see their names', `carillon jobs --bucket ${bucket}`)]
   }),
   jobs_unmeasured: checkRow<{ bucket: string }>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'late and failing jobs may go unnoticed',
-    remedy: ({ bucket }) => `see the reason in carillon jobs --bucket ${bucket}`
+    remedy: ({ bucket }) => [way('look up the reason', `carillon jobs --bucket ${bucket}`)]
   }),
   group_failing: checkRow<GroupNamed & { oldestMs: number }>({
     severity: ({ oldestMs }) => (oldestMs > failingMsMax ? 'problem' : 'warning'),
     mayRefuse: false,
     cause: 'its consumer does not confirm these changes',
-    remedy: ({ group, flags }) =>
-      `fix its consumer, or give up on a change with carillon groups skip ${group} KEY ${flags}; carillon groups names the keys`
+    remedy: ({ group, flags }) => [
+      way('fix its consumer'),
+      way(
+        'or look up the keys, and give up on the change of one',
+        'carillon groups',
+        `carillon groups skip ${group} KEY ${flags}`
+      )
+    ]
   }),
   group_starts_over: checkRow<GroupNamed>({
     severity: 'warning',

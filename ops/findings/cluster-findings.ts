@@ -4,7 +4,7 @@ import { lacksRoom } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayReasons, clockReasons, roomReasons } from '../cluster/cluster-health.ts'
-import { holdRemedy, holdText } from '../cluster/deletion-holds.ts'
+import { holdAdvice, holdText } from '../cluster/deletion-holds.ts'
 import { absentNames, awayNames, hasStopped, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
@@ -196,7 +196,7 @@ function uncomparedFindings({ host, uncompared = [] }: HostCheckup): Finding[] {
 
 function holdFindings(hold: DeletionHold, hosts: readonly HostShown[]): Finding[] {
   const away = hold.cause === 'host_away' ? awayNames(hosts) : []
-  return found('deletions_held', { what: holdText(hold), away }, { remedy: holdRemedy(hold) })
+  return found('deletions_held', { what: holdText(hold), away }, holdAdvice(hold))
 }
 
 /** @param limited missing if the queried host runs an earlier release */

@@ -1,5 +1,7 @@
+import type { Advice } from '../../model/remedy.ts'
+
 /** Something that is wrong, with its remedy. The rows of `health-table.ts` make them. */
-export interface Finding {
+export interface Finding extends Advice {
   /** `problem`: something fails or soon will, and needs action. `warning`: it may become a problem. */
   readonly severity: 'problem' | 'warning'
   /** Kind of finding. Later releases may add kinds. */
@@ -10,27 +12,10 @@ export interface Finding {
   readonly detail: string
   /** If `detail` goes on with an explanation: its beginning, which a colon and a space follow. */
   readonly headline?: string
-  /** What to do. */
-  readonly remedy: string
-  /** If `remedy` is a choice between several ways: the same, with the commands set apart. */
-  readonly ways?: readonly Way[]
   /** If it is an effect of hosts being away: their names. Each of them has a finding `host_away`. */
   readonly caused_by?: readonly string[]
   /** The part of `remedy` that helps while hosts stay away, if there is one. */
   readonly workaround?: string
-}
-
-/** One of several things that an operator can do. */
-export interface Way {
-  /** When to choose it, and what it does. No full stop. */
-  readonly text: string
-  /** To be run in this order. */
-  readonly commands: readonly string[]
-}
-
-export function waysText(ways: readonly Way[]): string {
-  const texts = ways.map(({ text, commands }) => (commands.length === 0 ? text : `${text}: ${commands.join(', then ')}`))
-  return texts.map((text, at) => (at === 0 ? text : text.charAt(0).toUpperCase() + text.slice(1))).join('. ')
 }
 
 /** Problems come first. Within a severity, the order stays. */

@@ -1,5 +1,6 @@
+import type { Remedy } from '../../model/remedy.ts'
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
-import type { Finding, Way } from './finding.ts'
+import type { Finding } from './finding.ts'
 
 /** A `note` is about something that goes on as intended. It needs no action, so it is no finding. */
 export type Severity = Finding['severity'] | 'note'
@@ -17,7 +18,7 @@ export interface CheckRow<Facts> extends Row {
   /** A function returns undefined if the facts are fine. */
   readonly severity: Finding['severity'] | ((facts: Facts) => Finding['severity'] | undefined)
   /** A command in it touches only what the finding names, and test/cluster/remedies.test.ts has to run it. */
-  readonly remedy: string | ((facts: Facts) => string)
+  readonly remedy: Remedy | ((facts: Facts) => Remedy)
   /** See `Finding.workaround`. */
   readonly workaround?: (facts: Facts) => string | undefined
 }
@@ -34,9 +35,7 @@ export interface ReasonRow<Members> extends Row {
   /** Replaces `cause` if the members tell more. */
   readonly knownCause?: (members: Partial<Members>) => string | undefined
   /** As in `CheckRow`. Hosts of 0.6.0 and earlier send no members. */
-  readonly remedy:
-    | string
-    | ((reason: Partial<Members> & { readonly host: string | null }, cluster: ClusterOutline) => string | readonly Way[])
+  readonly remedy: Remedy | ((reason: Partial<Members> & { readonly host: string | null }, cluster: ClusterOutline) => Remedy)
   /** The hosts whose absence explains it, if that can be its cause. */
   readonly causedBy?: (members: Partial<Members>, cluster: ClusterOutline) => readonly string[]
 }

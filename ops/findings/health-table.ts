@@ -3,9 +3,10 @@
 //
 // To add a code, write its row, and call `reasonOf` in `clusterHealthOf` or `found` in a check. Then give it a meaning in
 // ops/findings-document.ts. After any change of a row, build, and run node build/ops/findings-document.js.
+import { type Advice, adviceOf } from '../../model/remedy.ts'
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRows } from './check-rows.ts'
-import { type Finding, waysText } from './finding.ts'
+import type { Finding } from './finding.ts'
 import type { CheckRow, ReasonRow, Severity } from './health-row.ts'
 import { machineRows } from './machine-rows.ts'
 import { reasonRows } from './reason-rows.ts'
@@ -53,10 +54,9 @@ export function rowOf({ code, detail, severity = 'warning' }: HealthReason): Rea
   return { severity, mayRefuse: severity === 'problem', holdsStop: true, detail: () => detail, cause: '', remedy }
 }
 
-export function remedyOf(reason: HealthReason, cluster: ClusterOutline): Pick<Finding, 'remedy' | 'ways'> {
+export function remedyOf(reason: HealthReason, cluster: ClusterOutline): Advice {
   const { remedy } = rowOf(reason)
-  const advice = typeof remedy === 'string' ? remedy : remedy(reason, cluster)
-  return typeof advice === 'string' ? { remedy: advice } : { remedy: waysText(advice), ways: advice }
+  return adviceOf(typeof remedy === 'function' ? remedy(reason, cluster) : remedy)
 }
 
 /** The hosts whose absence explains a reason; none if it has a cause of its own. */
@@ -110,7 +110,7 @@ export function found(code: CheckCode, seen: Seen | string, facts?: unknown): Fi
       code,
       hosts,
       ...(why === undefined ? { detail: what } : { detail: `${what}: ${why}`, headline: what }),
-      remedy: typeof row.remedy === 'string' ? row.remedy : row.remedy(facts),
+      ...adviceOf(typeof row.remedy === 'function' ? row.remedy(facts) : row.remedy),
       ...causedBy(away),
       ...(workaround !== undefined && { workaround })
     }

@@ -1,15 +1,14 @@
 // What an operator can do about a missing host, with commands that work as printed. It runs in a browser, too.
 import { durationText, listed } from '../../api/wording.ts'
+import { groupedBy } from '../../model/grouping.ts'
+import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
 import { absentNames, hasStopped } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
-import type { Way } from './finding.ts'
 
 /** One address is enough for a join. The others help if that host fails meanwhile. */
 const routesMax = 3
 const onNewMachine = 'on a new machine, with the other hosts’ settings'
-
-const way = (text: string, ...commands: string[]): Way => ({ text, commands })
 
 /** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
 interface Called {
@@ -18,7 +17,7 @@ interface Called {
   readonly newName?: string
 }
 
-export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Called = host): string | Way[] {
+export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Called = host): Remedy {
   const isStopped = hasStopped(host.name, cluster)
   const start = isStopped ? 'start it again once its process has ended' : 'start it again, or restart it if it hangs'
   if (host.state === 'suspect') return isStopped ? start : 'it may only be slow: look again in a few seconds'
@@ -35,6 +34,23 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
       : [way(`or let the cluster heal: ${healingText(healing, durationText)}. To give it longer`, 'carillon postpone 1h')]),
     ...forGood.map(({ text, commands }, at) => way(`${at === 0 ? 'only' : 'or,'} if it will never return, ${text}`, ...commands))
   ]
+}
+
+/** The ways for all hosts that are away. Hosts that need the same steps share them. */
+export function outageWays(cluster: ClusterOutline, away: readonly HostOutline[]): Way[] {
+  const isOneZone = new Set(away.map(({ zone }) => zone)).size === 1
+  const general = away.map(host =>
+    awayWays(cluster, host, { name: 'HOST', zone: isOneZone ? host.zone : 'ZONE', newName: 'NEW' })
+  )
+  return [...groupedBy([...away.keys()], at => JSON.stringify(general[at])).values()].flatMap(places => {
+    const names = listed(
+      places.map(at => away[at]!.name),
+      places.length
+    )
+    const [first, ...others] = waysIn(places.length > 1 ? general[places[0]!]! : awayWays(cluster, away[places[0]!]!))
+    const whom = places.length === 1 ? names : `each ${places.length === away.length ? 'host' : `of ${names}`}`
+    return [away.length === 1 ? first! : { ...first!, text: `for ${whom}: ${first!.text}` }, ...others]
+  })
 }
 
 function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone, newName }: Called): Way[] {
@@ -64,7 +80,7 @@ function removingWays(cluster: ClusterOutline, host: HostOutline, name: string):
 }
 
 /** @param without the hosts that healing took out */
-export function thirdHostWays(cluster: ClusterOutline, without: readonly string[]): string | Way[] {
+export function thirdHostWays(cluster: ClusterOutline, without: readonly string[]): Remedy {
   const { dc, zone } = cluster.hosts.find(({ partitions }) => partitions > 0) ?? { dc: 'DC', zone: 'ZONE' }
   const newcomers = newcomersIn(cluster, dc)
   const joining = newcomers.find(({ waiting }) => waiting !== true)

@@ -1,5 +1,6 @@
 import { listed } from '../../api/wording.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
+import { way } from '../../model/remedy.ts'
 import { below, checkRow, from } from './health-row.ts'
 
 /** Number of files that a host should be able to open. Each connection counts as one. */
@@ -70,13 +71,13 @@ export const machineRows = {
     severity: 'warning',
     mayRefuse: false,
     cause: 'deleted keys leave free space in the files until a compaction',
-    remedy: ({ host }) => `run carillon compact --host ${host}, unless new data will fill them`
+    remedy: ({ host }) => [way('unless new data will fill the files, shrink them', `carillon compact --host ${host}`)]
   }),
   table_undivided: checkRow<{ host: string }>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'joins and backups read a large file leaf by leaf, and it does not shrink by itself',
-    remedy: ({ host }) => `run carillon compact --divide --host ${host}; see docs/storage.md#a-divided-table`
+    remedy: ({ host }) => [way('divide it (see docs/storage.md#a-divided-table)', `carillon compact --divide --host ${host}`)]
   }),
   join_awaits_division: checkRow({
     severity: 'warning',
@@ -165,14 +166,17 @@ export const machineRows = {
     cause: 'a setting of the kernel is too tight for a host',
     remedy: ({ setting }) =>
       setting === 'overcommit_memory'
-        ? 'run sysctl -w vm.overcommit_memory=0, or add swap space'
-        : 'run sysctl -w net.core.somaxconn=4096, or clients that return at once are refused'
+        ? [way('add swap space, or allow overcommitting', 'sysctl -w vm.overcommit_memory=0')]
+        : [way('raise it, or clients that return at once are refused', 'sysctl -w net.core.somaxconn=4096')]
   }),
   nats_server_outdated: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'later versions have fixed this',
-    remedy: 'run carillon setup as the host’s user, or name a current server in nats.server; then restart the host'
+    remedy: [
+      way('name a current server in nats.server, or install one as the host’s user', 'carillon setup'),
+      way('then restart the host')
+    ]
   }),
   node_outdated: checkRow({
     severity: 'warning',
@@ -185,7 +189,7 @@ export const machineRows = {
     severity: 'problem',
     mayRefuse: false,
     cause: 'a host checks its settings before it starts',
-    remedy: 'run carillon config check'
+    remedy: [way('correct the settings, and check them', 'carillon config check')]
   }),
   data_refused: checkRow({
     severity: 'problem',
@@ -203,7 +207,7 @@ export const machineRows = {
     severity: 'problem',
     mayRefuse: false,
     cause: 'each host runs a nats-server',
-    remedy: 'run carillon setup'
+    remedy: [way('install one', 'carillon setup')]
   }),
   port_taken: checkRow({
     severity: 'problem',

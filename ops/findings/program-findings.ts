@@ -1,5 +1,6 @@
 import { StoreError } from '../../api/requests/errors.ts'
 import { counted, durationText } from '../../api/wording.ts'
+import { type Way, way } from '../../model/remedy.ts'
 import { wireOfJobStates, wireRange } from '../../model/wire-version.ts'
 import type { GroupShown, GroupsShown } from '../groups/groups.ts'
 import { failuresOf } from '../jobs/job-failures.ts'
@@ -44,7 +45,7 @@ export function programFindings(
 function jobFindings(shown: JobBucketShown, jobs: JobsShown, wire: number): Finding[] {
   const { bucket, more = false, parked = 0, failing = 0, late = 0, failure } = shown
   const { oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
-  const retry = (state: FailedState): string => retryText(jobs, bucket, state, wire)
+  const retry = (state: FailedState): Way => retryWay(jobs, bucket, state, wire)
   const seen = (state: FailedState | 'late', count: number, oldestMs?: number): Seen => {
     const age = oldestMs === undefined ? '' : `, for up to ${durationText(oldestMs / 1_000)}`
     return {
@@ -63,10 +64,11 @@ function jobFindings(shown: JobBucketShown, jobs: JobsShown, wire: number): Find
 }
 
 /** Retries only the jobs whose error the finding shows. Once they succeed, it names the next ones. */
-function retryText(jobs: JobsShown, bucket: string, state: FailedState, wire: number): string {
-  if (wire < wireOfJobStates) return `carillon jobs retry KEY JOB --bucket ${bucket} for each of them`
+function retryWay(jobs: JobsShown, bucket: string, state: FailedState, wire: number): Way {
+  if (wire < wireOfJobStates)
+    return way('fix the cause, then retry each of them', `carillon jobs retry KEY JOB --bucket ${bucket}`)
   const name = failedNames(jobs, bucket, state)[0]?.name ?? 'JOB'
-  return `carillon jobs retry --all --bucket ${bucket} --name ${name} --state ${state}`
+  return way('fix the cause, then retry them', `carillon jobs retry --all --bucket ${bucket} --name ${name} --state ${state}`)
 }
 
 function failedNames({ failures, causes = [] }: JobsShown, bucket: string, state: FailedState) {

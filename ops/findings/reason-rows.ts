@@ -3,6 +3,7 @@ import { offsetText } from '../../model/membership/clock-offset.ts'
 import { type DegradedMark, degradedText } from '../../model/membership/disk-health.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
+import { type Remedy, remedyIn, way } from '../../model/remedy.ts'
 import type { ClusterOutline, HostOutline } from '../cluster/host-remedies.ts'
 import { absentNames, awayNames, isUp } from '../cluster/host-states.ts'
 import type { Strain } from '../../actors/membership/host-protocol.ts'
@@ -79,8 +80,12 @@ export const reasonRows = {
         ? `datacenter ${dc} is being removed, and takes no writes`
         : `datacenter ${dc} is removed, and its consistent buckets have no heir yet`,
     cause: 'its removal is not complete',
-    remedy: ({ dc = 'NAME' }) =>
-      `complete that with carillon remove --datacenter ${dc}; until it has handed its data over, its hosts have to run`
+    remedy: ({ dc = 'NAME' }) => [
+      way(
+        'keep its hosts running until it has handed its data over, and complete the removal',
+        `carillon remove --datacenter ${dc}`
+      )
+    ]
   }),
   /** `stopped` is set if the host that answers has heard that it was stopping. Nothing tells whether that stop came to its end. */
   host_away: reasonRow<{ state: 'down' | 'suspect'; stopped?: true }>({
@@ -158,8 +163,10 @@ export const reasonRows = {
     detail: ({ change }) =>
       `${change === 'ring' ? 'the change of the ring' : 'the rise of a bucket’s n'} waits for room on its disk`,
     cause: 'it fetches no more data, so that deletes keep working',
-    remedy: ({ change }, { plan, hosts }) =>
-      `enlarge its disk${absentNames(hosts).length > 0 ? '' : ', or delete keys'}. Or take the change back${change === 'ring' && plan ? ' with carillon abort' : ''}; see ${roomPage}`
+    remedy: ({ change }, { plan, hosts }) => [
+      way(`enlarge its disk${absentNames(hosts).length > 0 ? '' : ', or delete keys'}; see ${roomPage}`),
+      way('or take the change back', ...(change === 'ring' && plan ? ['carillon abort'] : []))
+    ]
   }),
   /** `disk_of` is the newcomer itself, or an owner that would gain partitions. */
   join_lacks_room: reasonRow<{ disk_of: string }>({
@@ -180,7 +187,7 @@ export const reasonRows = {
     named: (host, _, members) => misplacementText({ ...members, host }).detail,
     cause: 'its settings look like a mistake, which its join would make permanent',
     // No host sends this reason without its members.
-    remedy: reason => misplacementText(reason as Misplacement).remedy
+    remedy: reason => remedyIn(misplacementText(reason as Misplacement))
   }),
   /** `dc` lacks writes that `from` has acknowledged. */
   datacenter_behind: reasonRow<{ dc: string; from: string; seconds: number; keys: number }>({
@@ -190,8 +197,10 @@ export const reasonRows = {
     detail: ({ dc, from, seconds, keys }) =>
       `datacenter ${dc} is ${durationText(seconds)} behind ${from}, and lacks the latest write of ${counted(keys, 'key')}`,
     cause: 'it is or was out of reach, or the link is too narrow. Reads there may return older values',
-    remedy:
-      'see with carillon replication whether it catches up; if not, check its hosts, and that the link carries what clients write',
+    remedy: [
+      way('see whether it catches up', 'carillon replication'),
+      way('if not, check its hosts, and that the link carries what clients write')
+    ],
     causedBy({ dc }, { hosts }) {
       // While any of its hosts is up, the link may be the cause. If `dc` is missing, a datacenter without hosts is the one.
       const isCutOff = (host: HostOutline): boolean => !hosts.some(each => each.dc === host.dc && isUp(each))
@@ -228,6 +237,6 @@ export const reasonRows = {
   })
 }
 
-export function crashRemedy(host: string): string {
-  return `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
+export function crashRemedy(host: string): Remedy {
+  return [way('look at the error, and report it unless it is a disk or network error', `carillon actors --host ${host}`)]
 }

@@ -11,7 +11,7 @@ export function settingFindings({ host, machine }: HostCheckup, hosts: readonly 
   if (shown === undefined) return []
   const { partitions, replicas, placement = 'spread' } = ring
   const kept = { zone: shown.zone, weight: shown.weight, partitions, replicas, placement }
-  return overruledSettings(host, machine?.settings ?? {}, kept).flatMap(({ detail, remedy }) =>
-    found('setting_kept', { what: detail, hosts: [host] }, { remedy })
+  return overruledSettings(host, machine?.settings ?? {}, kept).flatMap(({ detail, ...advice }) =>
+    found('setting_kept', { what: detail, hosts: [host] }, advice)
   )
 }

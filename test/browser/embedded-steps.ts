@@ -50,7 +50,7 @@ export const embeddedSteps: Steps = {
       await visit(page, 'Jobs')
       await page.getByRole('button', { name: 'Next page' }).click()
       await page.getByText('26 to 31 of 31 jobs').waitFor()
-      await page.getByRole('status').locator('code', { hasText: 'carillon jobs retry --all --bucket orders' }).waitFor()
+      await page.getByRole('status').locator('pre', { hasText: 'carillon jobs retry --all --bucket orders' }).waitFor()
       await page.getByLabel('Filter by name').fill('MAILBOX')
       await page.getByRole('button', { name: 'Next page' }).waitFor({ state: 'detached' })
       await page.getByRole('link', { name: key }).click()

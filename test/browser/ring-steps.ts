@@ -100,7 +100,10 @@ export const ringSteps: Steps = {
         await page.getByRole('heading', { name: 'host-3 is down, but every key can still be read and written.' }).waitFor()
         const item = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: 'host-3 is down' }) })
         await item.getByText(/since \d\d:\d\d:\d\d/).waitFor()
-        await item.getByText(/Next: Start it again/).waitFor()
+        await item
+          .getByRole('list', { name: 'What to do' })
+          .getByText(/^Start it again/)
+          .waitFor()
         await item.getByText(/^\d+ effects?: /).click()
         await item.getByRole('listitem').getByText('lose their quorum if one more host fails').waitFor()
       }

@@ -442,7 +442,7 @@ t.test('doctor: hosts need different steps, and an effect has a command → no r
         { commands: [/remove b/] },
         { text: /^for d: it may only be slow/ }
       ],
-      effects: [/one more host fails$/, /carillon bucket set orders w=0$/]
+      effects: [/one more host fails$/, /carillon\sbucket\sset\sorders\sw=0$/]
     }
   ])
 })

@@ -4,6 +4,7 @@ import { type Concern, healthOf, levels } from '../../console/model/attention.ts
 import { diskConcerns } from '../../console/model/host-figures.ts'
 import { reachConcerns } from '../../console/model/reach-table.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
+import { remedyIn, waysIn } from '../../model/remedy.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { roomReasons } from '../../ops/cluster/cluster-health.ts'
 import { absentNames } from '../../ops/cluster/host-states.ts'
@@ -349,4 +350,21 @@ t.test('a newcomer waits → status and the console count the hosts alike', asyn
   const trouble = { hosts: [{}, {}, {}, { state: 'joining', waiting: true }] }
   t.match(await printed(trouble, 'status'), /^hosts +3 of 4 up, 1 waiting to join$/m)
   t.match(consoleOf(trouble).sentence, /^3 of 4 hosts are up, 1 is waiting to join, and every key/)
+})
+
+t.test('each remedy → no command inside a sentence; the doctor and the console set each apart', async t => {
+  const others = Object.values(reasons).filter(({ code }) => code !== 'host_away')
+  for (const trouble of [outage, ...Object.values(troubles), ...others.map(reason => ({ reasons: [reason] }))]) {
+    const text = await printed(trouble, 'doctor')
+    const lines = text.split('\n').map(line => line.trim())
+    const inConsole = consoleOf(trouble).concerns.flatMap(({ ways = [] }) => ways.flatMap(({ commands }) => commands))
+    for (const finding of (await jsonOf(trouble, 'doctor')).findings)
+      for (const way of waysIn(remedyIn(finding))) {
+        t.notMatch(way.text, /carillon |sysctl /, finding.code)
+        for (const command of way.commands) {
+          t.ok(finding.caused_by === undefined ? lines.includes(command) : text.includes(`${command}\n`), `doctor: ${command}`)
+          t.ok(inConsole.includes(command), `console: ${command}`)
+        }
+      }
+  }
 })

@@ -247,7 +247,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
 
 function checkWidth(t: Test, out: string): void {
   // A command stays on one line, so that it can be copied.
-  for (const line of out.split('\n').filter(each => !/^ {13,}carillon (?:host|replace|remove) /.test(each)))
+  for (const line of out.split('\n').filter(each => !/^ {13,}carillon /.test(each)))
     t.ok(line.length <= width, `${line.length}: ${line}`)
 }
 

@@ -31,10 +31,8 @@ const accepted = [
 const isCommand = (part: string): boolean => part.startsWith('carillon ')
 
 /** The commands that the findings of one kind advise, without the word `carillon`. */
-function advised(findings: readonly Pick<Finding, 'code' | 'remedy' | 'ways'>[], code: string): string[] {
-  const parts = findings
-    .filter(each => each.code === code)
-    .flatMap(({ remedy, ways }) => ways?.flatMap(({ commands }) => commands) ?? codeParts(remedy))
+function advised(findings: readonly Pick<Finding, 'code' | 'ways'>[], code: string): string[] {
+  const parts = findings.filter(each => each.code === code).flatMap(({ ways = [] }) => ways.flatMap(({ commands }) => commands))
   return parts.filter(isCommand).map(command => command.replace('carillon ', ''))
 }
 
@@ -167,7 +165,7 @@ t.test('a host has another weight in its settings → the ring takes it, for tha
   const rig = new JobRig(6)
   const kept = { zone: '', weight: 1, partitions: 8, replicas: 3, placement: 'teams' } as const
   const overruled = overruledSettings('h2', { weight: 2 }, kept)
-  await follow(t, rig, ...advised([{ code: 'setting_kept', remedy: overruled[0]!.remedy }], 'setting_kept'))
+  await follow(t, rig, ...advised([{ code: 'setting_kept', ...overruled[0]! }], 'setting_kept'))
   rig.wait(120_000)
   t.same(
     (await rig.admin('h1', 'cluster', {})).hosts.map(({ weight }) => weight),

@@ -8,7 +8,7 @@ import { isDeleted } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import { endRestore } from '../../ops/backup/open-restore.ts'
-import { deletionHoldsOf, holdRemedy, holdText } from '../../ops/cluster/deletion-holds.ts'
+import { deletionHoldsOf, holdAdvice, holdText } from '../../ops/cluster/deletion-holds.ts'
 import type { SimulatedCluster, SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { rejectsWith } from '../patterns.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
@@ -89,7 +89,7 @@ t.test('holds: a restore of one bucket stays open → other buckets expire, and 
   t.strictSame(await rig.causes('bucket'), ['expiry restore orders', 'purge restore orders'])
   const purge = (await rig.holds()).find(({ work }) => work === 'purge')!
   t.equal(holdText(purge), 'tombstones have waited for 3 minutes in 4 partitions, because a restore of the bucket orders is open')
-  t.match(holdRemedy(purge), 'carillon restore --close')
+  t.match(holdAdvice(purge).remedy, 'carillon restore --close')
   t.equal(sumOf(rig.cluster, 'tombstones_waiting'), 2 * keyCount)
   t.ok(sumOf(rig.cluster, 'deletions_held_seconds') > 300)
 
