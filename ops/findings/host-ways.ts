@@ -8,6 +8,8 @@ import { healingText } from '../plans/healing-text.ts'
 
 /** One address is enough for a join. The others help if that host fails meanwhile. */
 const routesMax = 3
+/** Enough to start a host. Healing resumes by itself afterwards. */
+const pauseMinutes = 10
 const onNewMachine = 'on a new machine, with the other hosts’ settings'
 
 /** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
@@ -61,8 +63,15 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   const caveat = `${absent.length > 1 ? '; commit once, after the last replace' : ''}${planCaveat(cluster)}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...commands)]
-  const text = `replace it. Run the first command ${onNewMachine}, and the others once that host has started${caveat}`
-  return [way(text, `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
+  const text = `replace it. Start ${successor} ${onNewMachine}, and go on once it has started${caveat}`
+  return [way(text, ...healingPause(cluster), `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
+}
+
+/** Healing would take a newcomer as soon as it appears, and the commands that follow would be refused. */
+function healingPause({ healing, hosts }: ClusterOutline): string[] {
+  if (healing === undefined || absentNames(hosts).length > 1) return []
+  // A new postponement would shorten the operator's own.
+  return healing.seconds_postponed > 60 * pauseMinutes ? [] : [`carillon postpone ${pauseMinutes}m`]
 }
 
 function removingWays(cluster: ClusterOutline, host: HostOutline, name: string): Way[] {
@@ -94,7 +103,7 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
   return [
     way(
       held === undefined
-        ? `start ${listed(without)} again: it sets its old data aside, and joins by itself`
+        ? `start ${without.length > 1 ? 'one of ' : ''}${listed(without)} again: it sets its old data aside, and joins by itself`
         : `remove what holds the join of ${held.name} back, as carillon doctor describes`
     ),
     way(`or start a third host ${onNewMachine}`, hostCommand(cluster, name, isOneZone ? zone : 'ZONE', dc))

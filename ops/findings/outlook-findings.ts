@@ -2,6 +2,7 @@
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import type { ClusterShown, HostShown } from '../cluster/cluster.ts'
 import { awayNames } from '../cluster/host-states.ts'
+import { cannotHeal, obstacleOf } from '../plans/healing-text.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
 import { isHeld } from './host-ways.ts'
@@ -12,7 +13,7 @@ export function outlookFindings(cluster: ClusterShown): Finding[] {
   const spares = hosts.filter(({ name, state, waiting }) => state === 'joining' && waiting === true && !isHeld(cluster, name))
   return [
     ...(healing?.state === 'blocked'
-      ? found('healing_blocked', { what: 'the cluster cannot heal itself', why: healing.detail, away: awayNames(hosts) })
+      ? found('healing_blocked', { what: cannotHeal, why: obstacleOf(healing), away: awayNames(hosts) })
       : []),
     ...spares.flatMap(({ name }) =>
       found('host_waiting', { what: 'waiting for a plan that lets it join', hosts: [name] }, { host: name, cluster })

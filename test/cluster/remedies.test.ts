@@ -187,6 +187,19 @@ t.test('the cluster is about to heal → that is postponed', async t => {
   await follow(t, rig, ...(await advisedAt(rig, 'host_away')).slice(0, 1))
 })
 
+t.test('healing is overdue, and lacks a newcomer → it does not get ahead of the replacement that is advised', async t => {
+  const rig = new JobRig(9, { healAfterMs: 10_000 })
+  lose(rig, 'h3')
+  const { out } = await rig.carillon('status')
+  t.match(out.replaceAll(/\s+/g, ' '), 'cannot heal itself: 2 hosts are too few')
+  t.notMatch(out, '--accept-loss', 'only a remedy advises that, with its cost')
+  for (const line of (await advisedAt(rig, 'host_away')).slice(0, -1)) {
+    if (line.startsWith('host ')) addNewcomer(rig)
+    else await follow(t, rig, line)
+  }
+  t.same(await advisedAt(rig, 'host_away'), [])
+})
+
 t.test('the removal of a datacenter has stopped half-way → it is completed', async t => {
   const rig = new JobRig(5, { hosts: 1, datacenters: 2 })
   await rig.admin('h1', 'handover', { datacenter: 'dc2' })
