@@ -1,17 +1,17 @@
 import type { Command } from 'commander'
-import { bytesText, printable, counted, durationText } from '../../api/wording.ts'
+import { bytesText, printable, durationText } from '../../api/wording.ts'
 import { type Background, causeText } from '../../model/history/host-totals.ts'
 import { offsetText } from '../../model/membership/clock-offset.ts'
 import { excessOffsetMs } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { type ClusterHealth, movingReasons } from '../../ops/cluster/cluster-health.ts'
-import { hostCounts, stateWord } from '../../ops/cluster/host-states.ts'
+import { filesText, hostCountText, stateWord } from '../../ops/cluster/host-states.ts'
 import { type ClusterFacts, clusterFindings, clusterReasons } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { type HealthReason, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
 import { asUnread, unreadFindings } from '../../ops/findings/program-findings.ts'
-import { type ComparisonProgress, comparisonProgress, comparisonText } from '../../ops/repair/comparison-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
+import { repairOf, repairText } from '../../ops/repair/work-summary.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeHealth, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
 import { checkedFacts } from '../doctor/checked-facts.ts'
@@ -27,7 +27,7 @@ export const notes = `
 The cluster is healthy if every key can be read and written, every host is up, answers and has room, no actor keeps crashing,
 no datacenter is 30 s behind another, and clocks agree within 500 ms. A spare that waits does not count.
 
-The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's files, RECLAIMABLE
+The exit status is 1 if some keys have too few copies on hosts that are up. FILES is the size of a host's files, RECLAIMABLE
 the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
 Problems and warnings are those of carillon doctor, and a note needs no action. --json has those that decide the health as reasons,
 and all problems and warnings as findings. Some, such as parked jobs, change neither the health nor the exit status.
@@ -49,7 +49,7 @@ const statusColumns: readonly Column[] = [
   ['HOST', host => host.name],
   ['STATE', stateWord],
   ['UPTIME', ({ uptime_seconds: seconds }) => (seconds === undefined ? '-' : joined(durationText(seconds)))],
-  ['DATA', host => sizeCell(host.data_bytes)],
+  ['FILES', host => sizeCell(host.data_bytes)],
   ['RECLAIMABLE', host => sizeCell(host.data_free_bytes)],
   ['SAVED', host => sizeCell(host.data_saved_bytes)],
   ['DC', host => host.dc],
@@ -95,7 +95,7 @@ export function define(command: Command, terminal: Terminal): void {
         }
         await terminal.output.write(jsonLine(cluster, shown))
       } else {
-        const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', repairText(repairOf(work)))]
+        const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', printable(repairText(work)))]
         // The lines about copies, healing and reasons say these already.
         const said = [
           'quorum_at_risk',
@@ -105,7 +105,7 @@ export function define(command: Command, terminal: Terminal): void {
         ]
         const lines = [
           ...headlines(terminal, about, ring, margin, { healthy, reasons }, findings),
-          ...dataLines(terminal, about.hosts),
+          ...fileLines(terminal, about.hosts),
           ...clockLines(terminal, about.hosts),
           ...repair,
           ...healingLines(terminal, 'healing     ', about.healing),
@@ -113,11 +113,7 @@ export function define(command: Command, terminal: Terminal): void {
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
           ...reasons.map(reason => labelled(terminal.output, rowOf(reason).severity.padEnd(12), printable(reason.detail))),
-          ...findingLines(
-            terminal,
-            findings.filter(({ code }) => !said.includes(code))
-          ),
-          ...remedyLines(terminal, findings)
+          ...findingLines(terminal, findings, said)
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about, statusColumns)}`)
       }
@@ -146,7 +142,6 @@ function headlines(
   findings: readonly Finding[]
 ): string[] {
   const assurance = servesAllKeys([...reasons, ...findings]) ? ', but every key can be read and written' : ''
-  const { up, present, waiting } = hostCounts(hosts)
   const health =
     margin.belowQuorum > 0
       ? painted(
@@ -156,22 +151,28 @@ function headlines(
         )
       : painted(output, healthy ? 'green' : 'yellow', healthy ? 'healthy' : `needs attention${assurance}`)
   const copies = ring.owners[0]?.length ?? 0
-  const place = datacenters.length > 1 ? ` in ${datacenters.length} datacenters` : ''
+  const place = datacenters.length > 1 ? `, in ${datacenters.length} datacenters` : ''
   return [
     `${painted(output, 'bold', cluster)}: ${health}`,
-    `hosts       ${up} of ${present} up${place}${waiting === 0 ? '' : `, ${waiting} waiting to join`}`,
+    `hosts       ${hostCountText(hosts, 'label')}${place}`,
     `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
   ]
 }
 
 const findingsShownMax = 6
 
-function findingLines({ output }: Terminal, findings: readonly Finding[]): string[] {
-  if (findings.length === 0) return []
+/** @param said the codes that other lines cover */
+function findingLines(terminal: Terminal, all: readonly Finding[], said: readonly string[]): string[] {
+  const findings = all.filter(({ code }) => !said.includes(code))
+  const { output } = terminal
+  const remedy = remedyLines(terminal, all)
+  const lacksRemedy = remedy.length === 0 && all.some(({ severity }) => severity === 'problem')
+  if (findings.length === 0 && !lacksRemedy) return remedy
   const more = findings.length > findingsShownMax ? `${findings.length - findingsShownMax} more, and ` : ''
   return [
     ...findings.slice(0, findingsShownMax).map(each => labelled(output, each.severity.padEnd(12), printable(findingLine(each)))),
-    labelled(output, ' '.repeat(12), `carillon doctor has ${more}the remedies`)
+    labelled(output, ' '.repeat(12), `carillon doctor has ${more}the remedies`),
+    ...remedy
   ]
 }
 
@@ -186,11 +187,11 @@ function remedyLines({ output }: Terminal, findings: readonly Finding[]): string
   return lines.map((line, at) => `${(at === 0 ? 'what to do' : '').padEnd(12)}${line}`)
 }
 
-function dataLines({ output }: Terminal, hosts: readonly HostShown[]): string[] {
+function fileLines({ output }: Terminal, hosts: readonly HostShown[]): string[] {
   const sizes = hosts.flatMap(({ data_bytes: bytes }) => bytes ?? [])
   const bytes = sizes.reduce((sum, each) => sum + each, 0)
-  const text = `${bytesText(bytes)} in the files of ${counted(sizes.length, 'host')}, with logs and reserves`
-  return sizes.length === 0 ? [] : [labelled(output, 'data        ', text)]
+  const text = `${bytesText(bytes)} ${filesText(sizes.length)}`
+  return sizes.length === 0 ? [] : [labelled(output, 'files       ', text)]
 }
 
 /** Hosts of earlier releases do not compare clocks and are skipped. */
@@ -204,34 +205,6 @@ function clockLines({ output }: Terminal, hosts: readonly Partial<HostShown>[]):
     typeof offsetMs === 'number' && typeof errorMs === 'number' ? Math.abs(offsetMs) + errorMs : []
   )
   return known.length === 0 ? [] : [`clocks      at most ${Math.max(...known)} ms apart`]
-}
-
-interface RepairShown {
-  /** Pieces of work in progress, on all hosts that answered. */
-  readonly running: number
-  /** Pieces of work that wait for a host that is down. */
-  readonly waiting_for_hosts: number
-  /** Workers that crashed and leases that expired since their hosts started. */
-  readonly lost: number
-  readonly comparison?: ComparisonProgress
-}
-
-function repairOf({ hosts }: WorkShown): RepairShown {
-  const items = hosts.flatMap(host => host.items)
-  const comparison = comparisonProgress(items)
-  return {
-    running: items.filter(item => item.state === 'running').length,
-    waiting_for_hosts: items.filter(item => !item.ready).length,
-    lost: items.reduce((sum, item) => sum + item.lost, 0),
-    ...(comparison && { comparison })
-  }
-}
-
-function repairText({ running, waiting_for_hosts: waiting, lost, comparison }: RepairShown): string {
-  const parts = [running === 0 ? 'nothing running' : `${counted(running, 'job')} running`]
-  if (waiting > 0) parts.push(`${waiting} waiting for hosts that are down`)
-  if (lost > 0) parts.push(`${lost} restarted after a failure`)
-  return `${parts.join(', ')}${comparison ? `; ${comparisonText(comparison)}` : ''}`
 }
 
 type HostBackground = Background & { readonly host: string }

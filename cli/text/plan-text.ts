@@ -119,7 +119,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     painted(output, 'bold', labelled(output, '', headline(plan))),
     '',
     await tableOf(output, ['CHANGE', 'STANDS', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
-    await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'AFTER'], loads),
+    await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'SHARE AFTER'], loads),
     ...(mates.length === 0 ? [] : [await tableOf(output, ['HOST', 'WHEN', 'SHARES DATA WITH'], mates)]),
     ...(disks.length === 0 ? [] : [await tableOf(output, ['HOST', 'DISK', 'USED', 'AT MOST', 'AFTER', 'MARK'], disks)]),
     labelled(

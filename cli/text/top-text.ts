@@ -1,5 +1,5 @@
-import { printable, counted, truncated } from '../../api/wording.ts'
-import { stateWord } from '../../ops/cluster/host-states.ts'
+import { printable, counted, durationText, truncated } from '../../api/wording.ts'
+import { hostCountText, stateWord } from '../../ops/cluster/host-states.ts'
 import { paintedState } from '../connection/cluster-shapes.ts'
 import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
 import { painted, type TextSink } from '../terminal.ts'
@@ -35,8 +35,8 @@ function figureReasons(host: string, figures: HostFigures): string[] {
   const { disk_full_seconds: fullSeconds, failed_per_second: failed, event_loop_delay_ms: delayMs } = figures
   const disk = diskShareOf(figures)
   if (fullSeconds !== null && fullSeconds < diskFullSecondsMin)
-    reasons.push(`the disk of ${host} is full in ${hoursText(fullSeconds)} at the rate of the last hour`)
-  else if (disk > diskShareMax) reasons.push(`the disk of ${host} is ${Math.round(disk * 100)} % full`)
+    reasons.push(`the disk of ${host} will be full in ${durationText(fullSeconds)}`)
+  else if (disk > diskShareMax) reasons.push(`the disk of ${host} is ${Math.floor(disk * 100)} % full`)
   if ((failed ?? 0) > 0) reasons.push(`${rateText(failed)} requests a second fail at ${host}`)
   if ((delayMs ?? 0) >= blockedMsMin) reasons.push(`a thread of ${host} stopped for up to ${delayMs! / 1_000} s`)
   return reasons
@@ -54,12 +54,12 @@ export interface TopSize {
  */
 export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows }: TopSize): Promise<readonly string[]> {
   const { about, hosts } = now
-  const up = hosts.filter(({ about, isSilent }) => about.state === 'up' && !isSilent).length
+  const members = hosts.map(({ about, isSilent }) => (isSilent ? { ...about, state: 'silent' } : about))
   const sum = (...names: (keyof HostFigures)[]): number =>
     hosts.reduce((total, { figures }) => total + names.reduce((all, name) => all + (figures?.[name] ?? 0), 0), 0)
   const rates = `${rateText(sum(...gets))} gets, ${rateText(sum(...puts))} puts, ${rateText(sum(...errors))} errors a second`
   const attention = attentionOf(now)
-  const headline = truncated(`${printable(about.cluster)}: ${up} of ${counted(hosts.length, 'host')} up, ${rates}`, columns)
+  const headline = truncated(`${printable(about.cluster)}: ${hostCountText(members, 'headline')}, ${rates}`, columns)
   // Reserve four rows: the headline, an empty line, the table headings, and the line that says what is left out.
   const room = Math.max(2, rows - 4)
   const isBusiest = now.busiest !== undefined
@@ -117,7 +117,7 @@ function rowOf({ about, figures, isSilent }: HostNow, width: number): readonly s
     latencyText(figures.put_p99_ms),
     rate(errors),
     (figures.cpu_cores ?? 0).toFixed(1).padStart(4),
-    `${Math.round(diskShareOf(figures) * 100)} %`.padStart(5),
+    `${Math.floor(diskShareOf(figures) * 100)} %`.padStart(5),
     rateText(figures.hints_pending).padStart(5)
   ]
 }
@@ -135,8 +135,4 @@ function diskShareOf({ disk_used_bytes: used, disk_bytes: all }: HostFigures): n
 function latencyText(ms: number | null): string {
   const text = ms === null ? '–' : ms < 9.95 ? ms.toFixed(1) : `${Math.round(ms)}`
   return text.padStart(6)
-}
-
-function hoursText(seconds: number): string {
-  return seconds < 5_400 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3_600)} hours`
 }

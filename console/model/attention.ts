@@ -2,7 +2,7 @@ import { durationText, listed } from '../../api/wording.ts'
 import { type Advice, adviceOf, type Way, way } from '../../model/remedy.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
-import { absentNames, awayNames, hasStopped, hostCounts } from '../../ops/cluster/host-states.ts'
+import { absentNames, awayNames, hasStopped, hostCountText, isPresent } from '../../ops/cluster/host-states.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -51,7 +51,7 @@ export interface Health {
 
 /** Hosts that belong to the cluster: not those that have left or were removed. */
 export function presentHosts({ hosts }: Pick<ClusterShown, 'hosts'>): readonly HostShown[] {
-  return hosts.filter(({ state }) => state !== 'left' && state !== 'removed')
+  return hosts.filter(isPresent)
 }
 
 /** Only the host inside a program has no addresses. */
@@ -329,9 +329,11 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   const healed = reasons.find(({ code }) => code === 'healed_to_two')
   if (healed !== undefined) return sentence(healed.detail)
   const one = isEmbedded(cluster) ? 'The store is' : 'The only host is'
-  const { up, waiting } = hostCounts(cluster.hosts)
-  const some = `${up} of ${present.length} hosts ${up === 1 ? 'is' : 'are'} up, ${waiting} ${waiting === 1 ? 'is' : 'are'} waiting to join`
-  const all = waiting > 0 ? some : present.length === 1 ? `${one} up` : `All ${present.length} hosts are up`
+  const all = present.some(({ state }) => state !== 'up')
+    ? hostCountText(present, 'sentence')
+    : present.length === 1
+      ? `${one} up`
+      : `All ${present.length} hosts are up`
   const more = concerns === 0 ? '' : ` ${concerns === 1 ? 'One thing needs' : `${concerns} things need`} attention.`
   return `${all}, ${servesAll ? 'and every key can be read and written' : 'but some requests may be refused'}.${more}`
 }

@@ -202,7 +202,7 @@ export const measures = {
   cores: measure('CPU cores', coresText, 0.5, { 'in use': figure('cpu_cores') }),
   memory: measure('Memory', bytesText, 2 ** 20, { resident: figure('memory_bytes') }),
   pauses: measure('Event loop delay', millisecondsText, 10, { longest: figure('event_loop_delay_ms') }, 'largest'),
-  data: measure('Data on disk', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
+  data: measure('Files', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
   disk: measure('Disk in use', percentText, 100, { 'all files': diskPercent }, 'largest'),
   hints: measure('Hints', countText, 10, { pending: figure('hints_pending') })
 }

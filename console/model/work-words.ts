@@ -1,18 +1,19 @@
 import { type Background, causeText } from '../../model/history/host-totals.ts'
 import { workKindNamed } from '../../model/repair/work-kinds.ts'
 import { comparisonText } from '../../ops/repair/comparison-progress.ts'
+import { repairText } from '../../ops/repair/work-summary.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
-import { counted, grouped, oneLine } from './text.ts'
+import { grouped, oneLine, visible } from './text.ts'
 
 export interface WorkRow {
   readonly host: string
   readonly item: WorkShown['hosts'][number]['items'][number]
 }
 
-/** Work that is running, is waiting for a host that is down, or was interrupted. Other work is just waiting its turn. */
+/** Work that is running or was interrupted. Other work recurs, and may have nothing to do. */
 export function notableWork({ hosts }: WorkShown): WorkRow[] {
   return hosts.flatMap(({ host, items }) =>
-    items.filter(({ state, ready, lost }) => state === 'running' || !ready || lost > 0).map(item => ({ host, item }))
+    items.filter(({ state, lost }) => state === 'running' || lost > 0).map(item => ({ host, item }))
   )
 }
 
@@ -24,11 +25,11 @@ export function workWords({ kind, subject }: WorkRow['item']): string {
 }
 
 /** How far a piece of work is, or why it does not run. */
-export function waitWords({ item: { state, ready, kind, subject, comparison } }: WorkRow): string {
+export function waitWords({ item: { state, ready, kind, subject, comparison, last_loss: loss } }: WorkRow): string {
   if (state === 'running') return comparison ? comparisonText(comparison) : 'running'
-  if (ready) return 'waits for its turn'
-  if (workKindNamed(kind)?.scope === 'settled host') return 'waits until all hosts are up and none moves'
-  return `waits until ${oneLine(subject, 64)} is up`
+  if (ready) return loss?.completed === false ? 'waits for its turn' : 'idle'
+  if (workKindNamed(kind)?.scope === 'settled host') return 'paused until all hosts are up and none moves'
+  return `paused until ${oneLine(subject, 64)} is up`
 }
 
 /** Figures of the current run: `keys 12, bytes 3,400`. */
@@ -38,15 +39,8 @@ export function figureWords({ figures }: WorkRow['item']): string {
 }
 
 export function workSentence(work: WorkShown): string {
-  const items = work.hosts.flatMap(({ items }) => items)
-  const running = items.filter(({ state }) => state === 'running').length
-  const blocked = items.filter(({ ready }) => !ready).length
   const silent = work.hosts.filter(({ reached }) => !reached).map(({ host }) => host)
-  const parts = [
-    running === 0 ? 'No repair runs at the moment.' : `${counted(running, 'task')} ${running === 1 ? 'runs' : 'run'}.`
-  ]
-  if (blocked > 0)
-    parts.push(`${counted(blocked, 'task')} ${blocked === 1 ? 'waits' : 'wait'} for hosts that are down or moving.`)
+  const parts = [`${visible(repairText(work)).replace(/^./, first => first.toUpperCase())}.`]
   if (silent.length > 0) parts.push(`No answer from ${silent.map(name => oneLine(name, 64)).join(', ')}.`)
   return parts.join(' ')
 }

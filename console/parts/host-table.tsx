@@ -98,14 +98,15 @@ function fullHosts({ health }: ClusterShown): string[] {
   return health.reasons.flatMap(reason => (reason.code === 'no_room' ? (reason.full ?? []) : []))
 }
 
+/** Begins with the word that the commands print. */
 function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'none', string] {
   const state = stateWord(host, cluster)
   const has = (code: string): boolean => cluster.health.reasons.some(reason => reason.code === code && reason.host === host.name)
   if (state === 'degraded') return [has('host_degraded') || has('host_unready') ? 'bad' : 'warn', state]
-  if (hasStopped(host.name, cluster)) return ['bad', 'stopped']
-  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'no room']
+  if (hasStopped(host.name, cluster)) return ['bad', `${state}, stopped`]
+  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'up, no room']
   if (cluster.health.reasons.some(reason => reason.host === host.name && strainIn(reason) === 'overloaded'))
-    return ['bad', 'overloaded']
+    return ['bad', `${state}, overloaded`]
   if (state === 'up' && host.ready === false)
     return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
   if (state === 'up') return ['good', state]

@@ -92,7 +92,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
               ))}
             </ul>
             <MoveProgress {...moving} />
-            <Legend hosts={drawn} reachable={reachable} chosen={chosen} choose={choose} />
+            <Legend members={cluster.hosts} hosts={drawn} reachable={reachable} chosen={chosen} choose={choose} />
             <p>Placement: {placementText(ring.value ?? {})}.</p>
             <MatesView owners={owners} chosen={highlighted} />
             <small>
@@ -110,6 +110,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
 }
 
 interface LegendProps {
+  readonly members: ClusterShown['hosts']
   readonly hosts: ReadonlySet<string>
   readonly reachable: ReadonlySet<string>
   readonly chosen: string | undefined
@@ -117,7 +118,7 @@ interface LegendProps {
 }
 
 /** A button for each host, which makes its replicas stand out. Hosts that are away come first if there are many. */
-function Legend({ hosts, reachable, chosen, choose }: LegendProps) {
+function Legend({ hosts, members, reachable, chosen, choose }: LegendProps) {
   const colourOf = useHostColour()
   const names = [...new Set(useContext(HostNames))].filter(name => hosts.has(name))
   if (names.length > initialHosts) names.sort((one, other) => Number(reachable.has(one)) - Number(reachable.has(other)))
@@ -134,7 +135,7 @@ function Legend({ hosts, reachable, chosen, choose }: LegendProps) {
           onClick={() => choose(name === chosen ? undefined : name)}
         >
           {oneLine(name, 64)}
-          {!reachable.has(name) && ' is away'}
+          {!reachable.has(name) && ` is ${members.find(each => each.name === name)?.state ?? 'away'}`}
         </button>
       ))}
       {more}

@@ -1,6 +1,7 @@
 import { useContext } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
+import { filesText } from '../../ops/cluster/host-states.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
@@ -26,7 +27,7 @@ export function Trends({ live }: { readonly live: HostHistoryShown | undefined }
   const past = seenHistories.get()
   const isOperator = mayOperate(useRights())
   const sized = histories.filter(({ figures }) => 'data_bytes' in figures).length
-  const files = useContext(IsEmbedded) ? 'all files of the store' : `all replicas on ${counted(sized, 'host')}`
+  const files = useContext(IsEmbedded) ? 'all files of the store' : filesText(sized)
   return (
     <div class="tiles">
       <MeasureTile measure={measures.requests} histories={histories} past={past} />

@@ -1,4 +1,5 @@
 // What the states of hosts mean, for the commands and the console. It runs in a browser, too.
+import { counted } from '../../api/wording.ts'
 import type { ClusterOutline, HostOutline } from './host-remedies.ts'
 
 export const isUp = ({ state }: Pick<HostOutline, 'state'>): boolean =>
@@ -14,14 +15,26 @@ export function absentNames(hosts: readonly HostOutline[]): string[] {
   return hosts.flatMap(({ name, state, waiting, successor }) => (state === 'down' && !waiting && !successor ? name : []))
 }
 
-/** How many hosts are up, of those that belong to the cluster, and how many of the others wait for a plan. */
-export function hostCounts(hosts: readonly HostOutline[]): Readonly<Record<'up' | 'present' | 'waiting', number>> {
-  return {
-    up: hosts.filter(({ state }) => state === 'up').length,
-    present: hosts.filter(({ state }) => state !== 'removed' && state !== 'left').length,
-    waiting: hosts.filter(({ state, waiting }) => state === 'joining' && waiting === true).length
-  }
+/** Whether a host belongs to the cluster. */
+export const isPresent = ({ state }: Pick<HostOutline, 'state'>): boolean => state !== 'removed' && state !== 'left'
+
+/**
+ * The count of hosts in every view: `3 of 4 hosts up, 1 joining`.
+ * @param form `label` leaves out the noun, and `sentence` adds verbs
+ */
+export function hostCountText(hosts: readonly HostOutline[], form: 'label' | 'headline' | 'sentence'): string {
+  const states = hosts.filter(isPresent).map(({ state, waiting }) => (state === 'joining' && waiting ? 'waiting to join' : state))
+  const parts = ['up', 'joining', 'leaving', 'waiting to join'].flatMap(state => {
+    const count = states.filter(each => each === state).length
+    const words = form === 'sentence' ? `${count === 1 ? 'is' : 'are'} ${state}` : state
+    if (state === 'up') return `${count} of ${form === 'label' ? states.length : counted(states.length, 'host')} ${words}`
+    return count === 0 ? [] : `${count} ${words}`
+  })
+  return parts.join(', ')
 }
+
+/** What the size of the data directories includes. Even a store with two keys has megabytes of them. */
+export const filesText = (hosts: number): string => `on ${counted(hosts, 'host')}, with logs and reserves`
 
 type Reasoned = Pick<ClusterOutline, 'health'>
 

@@ -94,7 +94,7 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ state, stopped }) =>
       stopped ? 'down after a planned stop' : state === 'down' ? 'down' : 'does not answer and may be down',
-    named: (host, detail, { state, stopped }) => (stopped || state === 'down' ? is(host, detail) : `${host} ${detail}`),
+    named: (host, detail) => awayText([host], detail),
     cause: 'the other hosts get no answer: a process has ended or hangs, or the network is cut',
     knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
     remedy({ host }, cluster) {
@@ -239,4 +239,10 @@ export const reasonRows = {
 
 export function crashRemedy(host: string): Remedy {
   return [way('look at the error, and report it unless it is a disk or network error', `carillon actors --host ${host}`)]
+}
+
+/** `a is down`, or `a and b do not answer and may be down`. @param detail that of `host_away` */
+export function awayText(hosts: readonly string[], detail: string): string {
+  const [be, does] = hosts.length === 1 ? ['is', 'does'] : ['are', 'do']
+  return `${listed(hosts, hosts.length)} ${detail.startsWith('down') ? `${be} ${detail}` : detail.replace(/^does/, does)}`
 }

@@ -14,7 +14,7 @@ export const hostSteps: Steps = {
         ['Latency, p99', /^(?:[\d.,]+ m?s|–)$/],
         ['Errors', /^[\d.,]+\/s$/],
         ['Keys', /^(?:≥ )?[1-9]/],
-        ['Data on disk', /^[\d.]+ [KMG]iB$/]
+        ['Files', /^[\d.]+ [KMG]iB$/]
       ] as const)
         await tile(page, name).filter({ hasText: value }).waitFor()
     })

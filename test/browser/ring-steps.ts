@@ -112,7 +112,7 @@ export const ringSteps: Steps = {
     await t.test('a host is frozen → the ring marks it, and counts the partitions that lack a replica', async () => {
       const ring = ringIn(page)
       await ring.getByText('32 partitions lack a replica').waitFor()
-      await ring.getByRole('button', { name: 'host-3 is away' }).waitFor()
+      await ring.getByRole('button', { name: 'host-3 is down' }).waitFor()
       await ring.getByRole('slider').press('Home')
       await ring.locator('[aria-valuetext*="host-3 (away)"]').waitFor()
     })
@@ -165,7 +165,7 @@ export const ringSteps: Steps = {
         await visit(each, 'Overview')
         await ringIn(each).getByText(progress).waitFor()
       }
-      await page.getByText('all replicas on 4 hosts').waitFor()
+      await page.getByText('on 4 hosts, with logs').waitFor()
       t.ok((await api('POST', 'plan/throttle', { bytes_per_second: 0 })).ok)
       await page.getByRole('row', { name: /^host-4 up / }).waitFor()
       await ringIn(page).getByRole('progressbar').waitFor({ state: 'detached' })

@@ -145,7 +145,7 @@ t.test('status: hosts that report their uptime and files → both for each host,
   )
   const terminal = new TestTerminal(cluster)
   await run(terminal, 'status')
-  t.match(terminal.out, /^data +2\.0 GiB in the files of 2 hosts/m)
+  t.match(terminal.out, /^files +2\.0 GiB on 2 hosts/m)
   t.match(terminal.out, /^a +up +3 days +1\.0 GiB .*\nb +up +45 seconds /m)
   t.notMatch(terminal.out, /quorum|partition|epoch/)
 })
@@ -367,7 +367,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
     status.out,
     /carillon: needs attention, but every key can be read and written\nhosts +1 of 2 up\n[^]*HOST +STATE[^]*\na +up[^]*\nb +down/
   )
-  t.match(status.out, /\nrepair +1 job running, 1 waiting for hosts that are down, 2 restarted\s+after\s+a\s+failure\n/)
+  t.match(status.out, /\nrepair +1 task running, 2 restarted after a failure; resumes\s+with\s+b\s+once\s+it\s+answers\n/)
   t.match(status.out, /\nbackground +a: backup 25 % of a thread; held back by requests\n/)
   t.notMatch(status.out, /\u001b/, 'no colours if the output is not a screen')
   const json = new TestTerminal(cluster)

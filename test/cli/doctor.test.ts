@@ -363,7 +363,7 @@ t.test(
     const cluster = new TestCluster({ ...oneHostDown(), checkup: unknown, reach: unknown, jobs: unknown, groups: unknown })
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'doctor'), 1)
-    t.match(terminal.out, /^problem {2}b: down\n {9}→ start it again/)
+    t.match(terminal.out, /^problem {2}b is down\n {9}→ start it again/)
     t.match(terminal.out, /^warning {2}this release of the hosts/m)
     t.ok(terminal.out.split('\n').every(line => line.length <= 80 || /^ +carillon /.test(line)))
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
@@ -416,7 +416,7 @@ t.test('doctor: two of three owners are down, and a clock is wrong → two cause
   })
   fits(t, report, [
     {
-      lines: ['b, c: down'],
+      lines: ['b and c are down'],
       ways: [
         { text: /^for each host: start it again/ },
         { text: /commit once/, commands: [/--name NEW --zone zone1 /, 'carillon replace HOST NEW', 'carillon commit --wait'] },
@@ -435,7 +435,7 @@ t.test('doctor: two of three owners are down, and a clock is wrong → two cause
 t.test('doctor: hosts need different steps, and an effect has a command → no remedy is lost', async t => {
   fits(t, reportWith({ hosts: { b: { state: 'down' }, d: { state: 'suspect' } } }).report, [
     {
-      lines: ['b: down', /^d: does not answer/],
+      lines: ['b is down', /^d does not answer/],
       ways: [
         { text: /^for b: / },
         { commands: [/host/, /replace b b-2/, /commit/] },
@@ -463,4 +463,12 @@ t.test('doctor: a stalled table makes its host unready → one finding, unless t
   }
   t.same(shortWith(), ['problem table_stalled a'])
   t.same(shortWith('gets are not answered').sort(), ['problem host_unready a', 'problem table_stalled a'])
+})
+
+t.test('doctor: a host that is down refuses the connection → the headline is that of status, and the error follows', async t => {
+  const cluster = clusterWith({ hosts: { b: { state: 'down' } } })
+  const silent = [{ server: 'nats://b:7420', why: 'connect ECONNREFUSED' }]
+  fits(t, reportOf(findingsOf({ nowMs, cluster, silent, local: undefined }), cluster.about), [
+    { lines: ['b is down', 'seen from here: connect ECONNREFUSED'] }
+  ])
 })

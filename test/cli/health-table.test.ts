@@ -292,8 +292,8 @@ t.test('a clean stop and an overload → status and the doctor name them, and ad
     ]
   }
   for (const text of [await printed(trouble, 'status'), await printed(trouble, 'doctor')]) {
-    t.match(text, /b(?::| is) down after a planned stop$/m)
-    t.match(text, /a(?::| is) overloaded$/m)
+    t.match(text, /b is down after a planned stop$/m)
+    t.match(text, /a is overloaded$/m)
     t.notMatch(text, /restart/)
   }
 })
@@ -367,4 +367,21 @@ t.test('each remedy → no command inside a sentence; the doctor and the console
         }
       }
   }
+})
+
+t.test('one host joins, and one leaves → neither status nor the console counts them as up', async t => {
+  const trouble = { hosts: [{}, {}, { state: 'leaving' }, { state: 'joining' }], reasons: [reasons.host_moving] }
+  t.match(await printed(trouble, 'status'), /^hosts +2 of 4 up, 1 joining, 1 leaving$/m)
+  t.match(consoleOf(trouble).sentence, /^2 of 4 hosts are up, 1 is joining, 1 is leaving, and/)
+})
+
+t.test('a host is down, and nothing else is wrong → status points to the remedy', async t => {
+  t.match(await printed(outage, 'status'), /b is down\n +carillon doctor has the remedies/)
+})
+
+t.test('two hosts are down → the console has the commands of the doctor', async t => {
+  const hosts = [...outage.hosts, { state: 'down' }]
+  const trouble = { ...outage, hosts, reasons: [...outage.reasons, reasonOf('host_away', 'c', { state: 'down' })] }
+  const commands = consoleOf(trouble).concerns[0]!.ways!.flatMap(way => way.commands)
+  t.same(commands, (await printed(trouble, 'doctor')).match(/(?<=^ +)carillon .*/gm))
 })

@@ -115,7 +115,7 @@ export const busyRepair: Replies = {
   work() {
     const items = [
       { job: 'exchange/c', kind: 'exchange', state: 'running', ready: true, lost: 0, runs: 4 },
-      { job: 'handoff/b', kind: 'handoff', state: 'waiting', ready: false, lost: 2, runs: 1 }
+      { job: 'handoff/b', kind: 'handoff', subject: 'b', state: 'waiting', ready: false, lost: 2, runs: 1 }
     ]
     return {
       hosts: [

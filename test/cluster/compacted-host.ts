@@ -39,5 +39,5 @@ export async function compactedHost(t: Test, cluster: DevCluster): Promise<void>
   t.ok(Number(/^carillon_data_bytes\S* (\d+)/m.exec(metrics)?.[1]) > statSync(rootFile(data).data).size / 2)
   t.match(metrics, /^carillon_data_free_bytes/m)
   fits(t, JSON.parse((await carillon('status', '--json')).out), { hosts: [{ data_bytes: Number, data_free_bytes: Number }] })
-  t.match((await carillon('status')).out, /UPTIME +DATA +RECLAIMABLE.*\n.* \d+ (second|minute)s? +[\d.]+ .iB /)
+  t.match((await carillon('status')).out, /UPTIME +FILES +RECLAIMABLE.*\n.* \d+ (second|minute)s? +[\d.]+ .iB /)
 }

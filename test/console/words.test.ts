@@ -45,7 +45,7 @@ t.test(
   }
 )
 
-t.test('repair work → what runs and what waits, in words', async t => {
+t.test('repair work → what runs; recurring tasks that cannot run are no backlog', async t => {
   const item = (job: string, state: string, ready: boolean, lost = 0) => {
     const [kind, subject] = job.split('/')
     return { job, kind, subject, state, ready, lost, runs: 1, figures: {}, totals: {} }
@@ -55,15 +55,20 @@ t.test('repair work → what runs and what waits, in words', async t => {
       {
         host: 'a',
         reached: true,
-        items: [item('exchange/b', 'running', true), item('handoff/c', 'waiting', false), item('scrub/data-0', 'waiting', true)]
+        items: [
+          item('exchange/b', 'running', true),
+          item('handoff/c', 'waiting', false),
+          item('clear/a', 'waiting', false),
+          item('scrub/data-0', 'waiting', true)
+        ]
       },
       { host: 'c', reached: false, items: [] }
     ]
   } as unknown as WorkShown
-  t.equal(workSentence(work), '1 task runs. 1 task waits for hosts that are down or moving. No answer from c.')
+  t.equal(workSentence(work), '1 task running; resumes with c once it answers. No answer from c.')
   const rows = notableWork(work)
   t.strictSame(
     rows.map(row => `${workWords(row.item)}: ${waitWords(row)}`),
-    ['compare replicas with b: running', 'hand off hints to c: waits until c is up']
+    ['compare replicas with b: running']
   )
 })
