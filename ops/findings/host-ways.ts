@@ -63,7 +63,7 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   const caveat = `${absent.length > 1 ? '; commit once, after the last replace' : ''}${planCaveat(cluster)}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...commands)]
-  const text = `replace it. Start ${successor} ${onNewMachine}, and go on once it has started${caveat}`
+  const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}`
   return [way(text, ...healingPause(cluster), `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
 }
 

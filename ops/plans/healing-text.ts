@@ -4,7 +4,8 @@ import type { HealingShown } from './plan.ts'
 export function healingText(healing: HealingShown, durationText: (seconds: number) => string): string {
   const { state, host, detail, seconds_left: left, seconds_postponed: postponed } = healing
   if (host === null) return `${detail} for ${durationText(postponed)}`
-  if (state === 'blocked') return `${host} is down, and ${cannotHeal}: ${obstacleOf(healing)}`
+  const pause = postponed > 0 ? `. Healing is also postponed for ${durationText(postponed)}` : ''
+  if (state === 'blocked') return `${host} is down, and ${cannotHeal}: ${obstacleOf(healing)}${pause}`
   if (left === null || state === 'under way') return detail
   return `${detail} in ${durationText(left)}${state === 'postponed' ? ' (postponed)' : ''}`
 }
