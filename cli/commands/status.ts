@@ -5,7 +5,7 @@ import { offsetText } from '../../model/membership/clock-offset.ts'
 import { excessOffsetMs } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { type ClusterHealth, movingReasons } from '../../ops/cluster/cluster-health.ts'
-import { filesText, hostCountText, stateWord } from '../../ops/cluster/host-states.ts'
+import { filesOf, filesText, hostCountText, stateWord } from '../../ops/cluster/host-states.ts'
 import { type ClusterFacts, clusterFindings, clusterReasons } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { type HealthReason, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -188,10 +188,9 @@ function remedyLines({ output }: Terminal, findings: readonly Finding[]): string
 }
 
 function fileLines({ output }: Terminal, hosts: readonly HostShown[]): string[] {
-  const sizes = hosts.flatMap(({ data_bytes: bytes }) => bytes ?? [])
-  const bytes = sizes.reduce((sum, each) => sum + each, 0)
-  const text = `${bytesText(bytes)} ${filesText(sizes.length)}`
-  return sizes.length === 0 ? [] : [labelled(output, 'files       ', text)]
+  const { bytes, sized } = filesOf(hosts)
+  const text = `${bytesText(bytes)} ${filesText(sized)}`
+  return sized === 0 ? [] : [labelled(output, 'files       ', text)]
 }
 
 /** Hosts of earlier releases do not compare clocks and are skipped. */

@@ -1,7 +1,8 @@
 import { useContext } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
-import { filesText } from '../../ops/cluster/host-states.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { filesOf, filesText } from '../../ops/cluster/host-states.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
@@ -10,6 +11,7 @@ import { shortText } from '../model/figure-text.ts'
 import { joinedFigure, jointTimes, type Measure, measures } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, grouped } from '../model/text.ts'
+import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
 import { Tile } from './card.tsx'
@@ -26,7 +28,8 @@ export function Trends({ live }: { readonly live: HostHistoryShown | undefined }
   const histories = useContext(WatchedCluster)?.figures ?? []
   const past = seenHistories.get()
   const isOperator = mayOperate(useRights())
-  const sized = histories.filter(({ figures }) => 'data_bytes' in figures).length
+  // The history lags behind the table of hosts.
+  const { bytes, sized } = filesOf(usePoll<ClusterShown>(clusterPath).value?.hosts ?? [])
   const files = useContext(IsEmbedded) ? 'all files of the store' : filesText(sized)
   return (
     <div class="tiles">
@@ -39,6 +42,7 @@ export function Trends({ live }: { readonly live: HostHistoryShown | undefined }
         histories={live === undefined ? histories : [live]}
         past={live === undefined ? past : [live]}
         remark={files}
+        value={sized === 0 ? undefined : bytes}
       />
     </div>
   )
@@ -51,6 +55,8 @@ interface TileProps {
   readonly past?: readonly HostHistoryShown[]
   /** The default names the first two parts of the measure. */
   readonly remark?: string
+  /** Replaces the latest value of the histories. */
+  readonly value?: number | undefined
 }
 
 /** A measure of one host, or of several together. */
@@ -58,7 +64,8 @@ export function MeasureTile({
   measure: { title, textOf, least, joining, parts, read },
   histories,
   past = histories,
-  remark
+  remark,
+  value: current
 }: TileProps) {
   const times = jointTimes(histories).slice(-pointsMax)
   const now = (reading: Measure['read']): string => {
@@ -67,7 +74,7 @@ export function MeasureTile({
   }
   const named = Object.entries(parts).flatMap(([name, part]) => (now(part) === '–' ? [] : `${name} ${now(part)}`))
   return (
-    <Tile title={title} value={now(read)}>
+    <Tile title={title} value={current === undefined ? now(read) : textOf(current)}>
       <small>{remark ?? named.slice(0, 2).join(' · ')}</small>
       <Spark values={joinedFigure(past, times, read, joining)} least={least} />
     </Tile>

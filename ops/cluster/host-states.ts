@@ -33,6 +33,12 @@ export function hostCountText(hosts: readonly HostOutline[], form: 'label' | 'he
   return parts.join(', ')
 }
 
+/** The size of the data directories, and how many hosts have reported theirs. */
+export function filesOf(hosts: readonly { readonly data_bytes?: number }[]): Readonly<Record<'bytes' | 'sized', number>> {
+  const sizes = hosts.flatMap(({ data_bytes: bytes }) => bytes ?? [])
+  return { bytes: sizes.reduce((sum, each) => sum + each, 0), sized: sizes.length }
+}
+
 /** What the size of the data directories includes. Even a store with two keys has megabytes of them. */
 export const filesText = (hosts: number): string => `on ${counted(hosts, 'host')}, with logs and reserves`
 
