@@ -1,4 +1,5 @@
 import { MalformedBytes, readVarint, varintLength, writeVarint, type Cursor } from '../versions/dot-codec.ts'
+import { seenStampId } from '../versions/seen-stamp.ts'
 import { type Fault, fault, isFault } from '../fault.ts'
 import { hash32 } from '../hash.ts'
 import type { Dot } from '../versions/version-vector.ts'
@@ -165,7 +166,9 @@ function readSession(bytes: Buffer, end: number): Session {
     for (let left = count; left > 0; left--) {
       const vnode = vnodes[bytes[cursor.at++]!]
       if (vnode === undefined) throw new RangeError('there is no such vnode')
-      dots.push({ vnode, counter: readVarint(cursor) })
+      const counter = readVarint(cursor)
+      // Releases before 0.9.0 take a context's stamp for a dot.
+      if (vnode !== seenStampId) dots.push({ vnode, counter })
     }
     const host = hostAndFlags & hostBits
     if (host > anyOwner) throw new RangeError('there is no such host')

@@ -1,4 +1,4 @@
-import { type CausalContext, withCounter } from '../causal-context.ts'
+import { type CausalContext, withCounter, withoutEntry } from '../causal-context.ts'
 import { limits } from '../limits.ts'
 import { counterOf, type VnodeId } from './version-vector.ts'
 
@@ -19,8 +19,13 @@ export function withSeenStamp(context: CausalContext, modifiedMs: number): Causa
   return modifiedMs > 0 ? withCounter(context, seenStampId, Math.ceil(modifiedMs)) : context
 }
 
-/** The first stamp from `wallMs` on that exceeds what a client has seen. Tokens are not signed, so one from far ahead does not count. */
+/** A client's context without a stamp from far ahead. Tokens are not signed, and no later write could exceed the highest number. */
+export function withCredibleStamp(seen: CausalContext, wallMs: number): CausalContext {
+  return seenStampOf(seen) > wallMs + limits.seenStampAheadMsMax ? withoutEntry(seen, seenStampId) : seen
+}
+
+/** The first stamp from `wallMs` on that exceeds what a client has seen. */
 export function stampAfter(seen: CausalContext, wallMs: number): number {
-  const seenMs = seenStampOf(seen)
-  return seenMs === 0 || seenMs > wallMs + limits.seenStampAheadMsMax ? wallMs : Math.max(wallMs, seenMs + 1)
+  const seenMs = seenStampOf(withCredibleStamp(seen, wallMs))
+  return seenMs === 0 ? wallMs : Math.max(wallMs, seenMs + 1)
 }

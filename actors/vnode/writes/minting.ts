@@ -1,11 +1,11 @@
-import { type CausalContext, counterSeen, covers, emptyContext, join, withoutEntry } from '../../../model/causal-context.ts'
+import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../../model/causal-context.ts'
 import { clearedIn } from '../../../model/deletes/clearing.ts'
 import { isOfLaterEra, withEra, withoutEra } from '../../../model/versions/era.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { writeStandIn } from '../../../model/repair/hint.ts'
 import { limits } from '../../../model/limits.ts'
 import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
-import { seenStampId, stampAfter, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
+import { stampAfter, withCredibleStamp, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
 import {
   contextAfterWrite,
   contextForClient,
@@ -175,8 +175,7 @@ function recordAfter(
   context: VnodeContext
 ): Siblings | Fault {
   const { vnode, counter } = sibling
-  // A record takes its era and its stamp from the hosts, since a client's context may be of another bucket.
-  const seen = withoutEntry(withoutEra(message.context ?? emptyContext), seenStampId)
+  const seen = withCredibleStamp(withoutEra(message.context ?? emptyContext), message.modifiedMs)
   if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
     // A client can forge a context, but not a version. This one is from a run that the directory has forgotten.
     if (!local.versions.some(version => version.vnode === vnode && version.counter >= counter)) return unknownDots

@@ -135,12 +135,15 @@ t.test('last-write-wins: a context names a stamp beyond the limit → neither th
   t.equal(seenStampOf(written.context), Math.ceil(newest(written)!.modifiedMs))
 })
 
-t.test('bucket with siblings: a context names a stamp → neither the version nor the record takes it', async t => {
-  const { context } = valueAhead(hourMs)
-  const written = recordAfter('put', context, new CoordinatorRig())
-  t.ok(newest(written)!.modifiedMs < seenStampOf(context))
-  t.equal(seenStampOf(written.context), 0)
-})
+t.test(
+  'bucket with siblings: a context has a stamp of the former resolver → the record keeps it, as other owners do',
+  async t => {
+    const { context } = valueAhead(hourMs)
+    const written = recordAfter('put', context, new CoordinatorRig())
+    t.ok(newest(written)!.modifiedMs < seenStampOf(context))
+    t.equal(seenStampOf(written.context), seenStampOf(context))
+  }
+)
 
 t.test('last-write-wins: a long context is cut for a client → it keeps its stamp', async t => {
   const { context, versions } = valueAhead(hourMs)
