@@ -142,6 +142,9 @@ function headlines(
   findings: readonly Finding[]
 ): string[] {
   const assurance = servesAllKeys([...reasons, ...findings]) ? ', but every key can be read and written' : ''
+  // A forecast, as of a filling disk, is a problem before it harms the cluster.
+  const isWell = healthy && findings.every(({ severity }) => severity !== 'problem')
+  const concern = healthy ? 'healthy for now, but needs attention' : `needs attention${assurance}`
   const health =
     margin.belowQuorum > 0
       ? painted(
@@ -149,7 +152,7 @@ function headlines(
           'red',
           `${Math.ceil((100 * margin.belowQuorum) / ring.partitions)} % of the keys cannot be read or written`
         )
-      : painted(output, healthy ? 'green' : 'yellow', healthy ? 'healthy' : `needs attention${assurance}`)
+      : painted(output, isWell ? 'green' : 'yellow', isWell ? 'healthy' : concern)
   const copies = ring.owners[0]?.length ?? 0
   const place = datacenters.length > 1 ? `, in ${datacenters.length} datacenters` : ''
   return [

@@ -413,7 +413,7 @@ t.test('status: a healthy cluster and one with a reason → text and JSON show t
     const cluster = new TestCluster(oneHostDown({ health: { healthy: reasons.length === 0, reasons } }))
     const text = new TestTerminal(cluster)
     await run(text, 'status')
-    t.equal(/^carillon: healthy$/m.test(text.out), reasons.length === 0)
+    t.equal(/^carillon: healthy/m.test(text.out), reasons.length === 0)
     t.notMatch(text.out, /but every key can be read/)
     t.equal(text.out.includes(reason.detail), reasons.length > 0)
     const json = new TestTerminal(cluster)

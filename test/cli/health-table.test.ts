@@ -330,6 +330,14 @@ t.test('a host is down, and disks are full → no view advises a join, deletes, 
   }
 })
 
+t.test('all hosts are up, and a disk will soon be full → the headline of status says so, as the console does', async t => {
+  t.match(
+    await printed({ machines: [disk({ full_in_seconds: 600 })] }, 'status'),
+    /^carillon: healthy for now, but needs attention\n/
+  )
+  t.match(await printed({}, 'status'), /^carillon: healthy\n/)
+})
+
 t.test('a spare is down, and a disk fills → the spare is not blamed', async t => {
   const hosts = [{}, { state: 'down', waiting: true, partitions: 0 }]
   for (const text of await viewsOf({ ...outage, hosts, machines: [disk({ full_in_seconds: 3_600 })] })) t.notMatch(text, /erase/)
