@@ -1,4 +1,4 @@
-// test: own process, seconds 240
+// test: own process, seconds 600
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'

@@ -248,6 +248,7 @@ t.test('backup and restore: of all buckets → with the users; of one bucket, or
   const directory = backupDirectory(t)
   // Simulated hosts keep no users.
   operator.requests.users = () => from.admin.users.rowsAfter('')
+  operator.requests.followedBy = () => operator.requests
   operator.requests.restoreUsers = (id, users, isDry) => to.admin.users.restore(users, id, isDry)
   t.equal((await operator.backUp(directory, { withUsers: true, bucket: 'b' })).users, undefined)
   t.equal((await operator.backUp(directory, { withUsers: false })).users, undefined)

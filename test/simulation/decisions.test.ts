@@ -1,5 +1,11 @@
 // test: slow, seconds 300
 import t from 'tap'
+import { wireCodecs } from '../../actors/wire.ts'
+import type { Envelope } from '../../bus/bus.ts'
+import { codecRegistry } from '../../bus/codec.ts'
+import { Reader } from '../../bus/encoding/reader.ts'
+import { Writer } from '../../bus/encoding/writer.ts'
+import { MemoryBus } from '../../bus/memory/memory-thread.ts'
 import { type FaultKind, faultKinds, type PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
@@ -54,16 +60,28 @@ t.test('I29: all faults and workloads, the same seed → the same history; anoth
   t.not(runScenario(scenario(8, faultKinds)).traceHash, first.traceHash)
 })
 
-/** A batch is sent early if it is full, but only encoded messages have a size. Large values would change the times. */
 const smallValues = workloadNames.filter(name => !workloads[name].isLarge)
 
 t.test('messages are passed by reference instead of encoded → the same history, so no actor changes a message', async t => {
-  for (const seed of [11, 12, 13]) {
-    const plain = drawScenario({ seed, minutes: 0.1, faults: faultKinds, workloads: smallValues })
-    t.equal(
-      runScenario({ ...plain, encodes: false }).traceHash,
-      runScenario({ ...plain, encodes: true }).traceHash,
-      `seed ${seed}`
-    )
+  const histories = () =>
+    [11, 12, 13].map(seed => {
+      const drawn = drawScenario({ seed, minutes: 0.1, faults: faultKinds, workloads: smallValues })
+      return runScenario({ ...drawn, encodes: false }).traceHash
+    })
+  const byReference = histories()
+  // A bus with frames also compares clocks before a first write, which changes the times. So only the messages are encoded.
+  const codec = codecRegistry(wireCodecs)
+  const send = Reflect.get(MemoryBus.prototype, 'send')
+  let encoded = 0
+  t.teardown(() => void (MemoryBus.prototype.send = send))
+  MemoryBus.prototype.send = function (envelope: Envelope) {
+    const writer = new Writer()
+    codec.write(envelope.message, writer)
+    encoded++
+    const { replyTo } = envelope.message
+    const copy = codec.read(new Reader().open(Buffer.from(writer.view())))
+    return send.call(this, { ...envelope, message: { ...copy, ...(replyTo && { replyTo }) } })
   }
+  t.strictSame(histories(), byReference)
+  t.ok(encoded > 10_000, `${encoded} messages`)
 })

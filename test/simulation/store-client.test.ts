@@ -143,6 +143,8 @@ t.test(
 
 t.test('put: no host can reach the client → indeterminate at its deadline, and not retried', async t => {
   const { cluster, core } = serving(9, 3)
+  // A host holds a client's first write back until they have compared their clocks.
+  for (let at = 0; at < 30; at++) await settle(cluster, core.put(putOf(keyOfText('b', `first-${at}`), 1), {}, 1_000))
   for (const { name } of cluster.machines) cluster.network.cut(name, 'client')
   const why = await settle(cluster, core.put(putOf(keys[0]!, 1), {}, 1_000)).catch((error: unknown) => error)
   t.ok(why instanceof StoreError)
