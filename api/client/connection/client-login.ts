@@ -27,7 +27,9 @@ export function clientLogin(options: LoginOptions, cluster: string): NatsLogin {
 
 function givenLogin(options: LoginOptions): NatsLogin {
   const { authenticator } = options
-  const token = secret('token', options.token)
+  const given = secret('token', options.token)
+  // A token file ends with a newline. Only a user's token is known to contain no white space.
+  const token = given !== undefined && loginOf(given.trim()) !== undefined ? given.trim() : given
   const user = secret('user', options.user)
   const password = secret('password', options.password)
   if (token !== undefined && (user !== undefined || password !== undefined))
