@@ -1,6 +1,7 @@
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 import type { Cluster } from './cluster.ts'
@@ -12,6 +13,8 @@ const silentMs = 5_000
 const refreshMsMax = 1_000
 /** Hosts count clients in intervals of 10 seconds. */
 const busiestEveryMs = 5_000
+/** Findings change slowly. This is also their timeout, since they include a count of jobs. */
+const findingsEveryMs = 10_000
 
 export type HostFigures = Readonly<Record<HistoryFigure, number | null>> & { readonly disk_full_seconds: number | null }
 
@@ -26,6 +29,8 @@ export interface HostNow {
 export interface ClusterNow {
   readonly about: ClusterShown
   readonly hosts: readonly HostNow[]
+  /** What the doctor finds in a healthy cluster; undefined if it is not healthy, or they are not known. */
+  readonly findings: readonly Finding[] | undefined
   /** What causes most of the load; undefined unless requested. */
   readonly busiest: BusiestOfHosts | undefined
 }
@@ -67,6 +72,8 @@ export class ClusterWatch {
   readonly #timeoutMs: number
   readonly #about = new Polled<ClusterShown>()
   readonly #busiest = new Polled<BusiestOfHosts>()
+  readonly #findings = new Polled<{ readonly findings: readonly Finding[] }>()
+  #findingsDueMs = 0
   readonly #hosts = new Map<string, Polled<HostFigures>>()
 
   constructor(cluster: Cluster, clock: Clock, timeoutMs: number) {
@@ -89,9 +96,19 @@ export class ClusterWatch {
     if (about === undefined || (this.#about.hasFailed && this.#isStale(this.#about))) throw this.#about.error
     const asked = about.hosts.filter(({ state }) => state !== 'down' && state !== 'removed' && state !== 'left')
     const answers = asked.map(({ name }) => this.#ask(name, isPatient))
+    // In an unhealthy cluster the reasons come first, and the checks might wait for a host that hangs.
+    if (about.health.healthy) answers.push(this.#askFindings())
     await (isPatient ? Promise.all(answers) : this.#waitAtMost(refreshMsMax, Promise.all(answers)))
     const busiest = wantsBusiest ? await this.#askBusiest() : undefined
-    return { about, hosts: about.hosts.map(host => this.#currentState(host, asked.includes(host))), busiest }
+    const findings = about.health.healthy && !this.#findings.hasFailed ? this.#findings.value?.findings : undefined
+    return { about, findings, hosts: about.hosts.map(host => this.#currentState(host, asked.includes(host))), busiest }
+  }
+
+  async #askFindings(): Promise<void> {
+    if (this.#clock.now() < this.#findingsDueMs) return
+    this.#findingsDueMs = this.#clock.now() + findingsEveryMs
+    this.#findings.ask(this.#clock, () => askAdmin(this.#cluster, 'findings', {}, findingsEveryMs, 'findings'))
+    await this.#findings.ended
   }
 
   /** @throws {StoreError} the first query failed, for example because the hosts run an earlier release */

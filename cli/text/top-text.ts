@@ -1,5 +1,6 @@
 import { printable, counted, durationText, truncated } from '../../api/wording.ts'
 import { hostCountText, stateWord } from '../../ops/cluster/host-states.ts'
+import { findingLine } from '../../ops/findings/finding.ts'
 import { paintedState } from '../connection/cluster-shapes.ts'
 import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
 import { painted, type TextSink } from '../terminal.ts'
@@ -18,25 +19,34 @@ const figuresWidth = 67
 const headings = ['HOST', 'STATE', 'GET/s', 'PUT/s', 'GET ms', 'PUT ms', 'ERR/s', ' CPU', ' DISK', 'HINTS']
 
 /** What an operator should look at, as sentences; the most serious first. */
-export function attentionOf({ about, hosts }: ClusterNow): readonly string[] {
+export function attentionOf({ about, hosts, findings = [] }: ClusterNow): readonly string[] {
   const reasons = about.health.reasons
   const isNamed = (host: string): boolean => reasons.some(reason => reason.host === host)
+  const isDiskNamed = (host: string): boolean =>
+    findings.some(each => (each.code === 'disk_full' || each.code === 'disk_filling') && each.hosts.includes(host))
   return [
     ...reasons.map(({ detail }) => detail),
     ...hosts
       .filter(({ about, isSilent }) => isSilent && !isNamed(about.name))
       .map(({ about }) => `${about.name} does not answer`),
-    ...hosts.flatMap(({ about, figures }) => (figures === undefined ? [] : figureReasons(about.name, figures)))
+    ...hosts.flatMap(({ about, figures }) =>
+      figures === undefined ? [] : figureReasons(about.name, figures, isDiskNamed(about.name))
+    ),
+    ...findings.map(findingLine)
   ]
 }
 
-function figureReasons(host: string, figures: HostFigures): string[] {
-  const reasons: string[] = []
-  const { disk_full_seconds: fullSeconds, failed_per_second: failed, event_loop_delay_ms: delayMs } = figures
-  const disk = diskShareOf(figures)
+function diskReasons(host: string, figures: HostFigures): string[] {
+  const { disk_full_seconds: fullSeconds } = figures
   if (fullSeconds !== null && fullSeconds < diskFullSecondsMin)
-    reasons.push(`the disk of ${host} will be full in ${durationText(fullSeconds)}`)
-  else if (disk > diskShareMax) reasons.push(`the disk of ${host} is ${Math.floor(disk * 100)} % full`)
+    return [`the disk of ${host} will be full in ${durationText(fullSeconds)}`]
+  const disk = diskShareOf(figures)
+  return disk > diskShareMax ? [`the disk of ${host} is ${Math.floor(disk * 100)} % full`] : []
+}
+
+function figureReasons(host: string, figures: HostFigures, isDiskNamed: boolean): string[] {
+  const reasons = isDiskNamed ? [] : diskReasons(host, figures)
+  const { failed_per_second: failed, event_loop_delay_ms: delayMs } = figures
   if ((failed ?? 0) > 0) reasons.push(`${rateText(failed)} requests a second fail at ${host}`)
   if ((delayMs ?? 0) >= blockedMsMin) reasons.push(`a thread of ${host} stopped for up to ${delayMs! / 1_000} s`)
   return reasons
@@ -78,9 +88,13 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
     ...(shown.length < lines.length ? [counted(lines.length - shown.length, isBusiest ? 'more line' : 'more host')] : []),
     ...(attentionLines.length < attention.length ? [counted(attention.length - attentionLines.length, 'more line')] : [])
   ]
+  const allClear =
+    now.findings === undefined
+      ? 'The hosts are healthy; carillon doctor checks more.'
+      : painted(sink, 'green', 'Nothing needs attention.')
   return [
     painted(sink, 'bold', headline),
-    ...(attention.length === 0 ? [painted(sink, 'green', 'Nothing needs attention.')] : attentionLines),
+    ...(attention.length === 0 ? [allClear] : attentionLines),
     '',
     heading,
     ...shown,

@@ -20,6 +20,8 @@ class LoadedCluster extends TestCluster {
   readonly hung = new Set<string>()
   totals: Partial<HostTotals> = {}
   busiest: Partial<BusiestOfHosts> = { clients: [], buckets: [], keys: [], silent: [] }
+  /** Undefined: the hosts do not tell. */
+  findings: readonly object[] | undefined = []
   health: ClusterHealth = { healthy: true, reasons: [] }
 
   constructor(names: readonly string[]) {
@@ -32,6 +34,7 @@ class LoadedCluster extends TestCluster {
       const hosts = this.names.map(host => ({ name: host, state: 'up', ready: !this.hung.has(host) }))
       return { cluster: 'carillon', hosts, health: this.health }
     }
+    if (name === 'findings') return this.findings === undefined ? {} : { findings: this.findings }
     if (name === 'busiest') return this.busiest
     if (name !== 'history') return super.admin(name, request)
     const host = String(request['host'])
@@ -202,3 +205,16 @@ t.test(
     t.equal(JSON.parse(json.out).busiest.clients.length, 30)
   }
 )
+
+t.test('top: the cluster is healthy, but has a finding or does not tell → no all-clear', async t => {
+  for (const [findings, line] of [
+    [[{ code: 'certificate', hosts: ['a'], detail: 'the certificate expires' }], 'a: the certificate expires'],
+    [undefined, 'The hosts are healthy; carillon doctor checks more.']
+  ] as const) {
+    const cluster = new LoadedCluster(['a'])
+    cluster.findings = findings
+    const terminal = new ScreenTerminal(cluster, undefined)
+    t.equal(await finished(cluster.clock, run(terminal, 'top')), 0)
+    t.equal(terminal.out.split('\n')[1], line)
+  }
+})
