@@ -31,6 +31,7 @@ const meanings: Readonly<Record<Code, string>> = {
   no_cluster: 'the doctor cannot reach the cluster, or is refused',
   not_checked: 'hosts, jobs or groups could not be checked',
   host_slow: 'a host is up, but did not answer the command in time',
+  address_unknown: 'an address that the command was given does not answer, and no host advertises it',
   host_waiting: 'a newcomer waits for a plan, and has `waiting: true` in the list of hosts',
   healing_blocked: '[healing](healing.md) cannot replace or remove a host that is down',
   quorum_at_risk: 'partitions lose their quorum if one more host fails',

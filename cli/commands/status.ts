@@ -112,7 +112,7 @@ export function define(command: Command, terminal: Terminal): void {
           ...background
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
-          ...reasons.map(reason => labelled(terminal.output, rowOf(reason).severity.padEnd(12), printable(reason.detail))),
+          ...reasons.flatMap(reason => reasonLines(terminal, reason)),
           ...findingLines(terminal, findings, said)
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about, statusColumns)}`)
@@ -160,6 +160,13 @@ function headlines(
     `hosts       ${hostCountText(hosts, 'label')}${place}`,
     `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
   ]
+}
+
+/** The sentence of a blocked join ends with commands. They get a line of their own, so that they can be copied. */
+function reasonLines({ output }: Terminal, reason: HealthReason): string[] {
+  const detail = printable(reason.detail)
+  const [text = '', ...commands] = reason.code === 'join_blocked' ? detail.split(/(?<=:) (?=carillon )/) : [detail]
+  return [labelled(output, rowOf(reason).severity.padEnd(12), text), ...commands.map(command => ' '.repeat(14) + command)]
 }
 
 const findingsShownMax = 6

@@ -147,7 +147,11 @@ export class TlsRenewal {
       log[days < 0 ? 'error' : 'warn']({ days, file: host.tlsCa }, text)
     } else if (days < 0)
       log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')
-    else log.warn({ days, file: host.tlsCert }, 'the certificate expires soon: replace the file (no restart is needed)')
+    else
+      log.warn(
+        { days, file: host.tlsCert },
+        'the certificate expires soon: replace the file, and under systemd run systemctl reload carillon'
+      )
   }
 
   #count(outcome: 'taken' | 'refused', amount: number): void {

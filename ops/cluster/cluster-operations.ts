@@ -57,6 +57,7 @@ export const clusterOperations = {
       wire: orNull(whole('Version of the wire protocol that all hosts support')),
       hosts: objects(),
       hosts_needed: whole('Hosts that a datacenter must keep: the highest n of any bucket'),
+      removed: texts('Names of the hosts that are shut out by a removal; absent if none'),
       plan: any(),
       health: object(
         {

@@ -67,6 +67,8 @@ export interface ClusterShown extends Outlook {
   readonly hosts: readonly HostShown[]
   /** Hosts that a datacenter must keep: the highest n of any bucket. Earlier releases leave it out. */
   readonly hosts_needed?: number
+  /** Names of the hosts that are shut out by a removal; absent if none. Hosts of 0.8.0 and earlier leave it out. */
+  readonly removed?: readonly string[]
   /** Whether the cluster is healthy, and the reasons if not. */
   readonly health: ClusterHealth
 }
@@ -157,6 +159,7 @@ export async function clusterShown(
       })
     ),
     hosts_needed: highestN(table, view.replicas),
+    ...(view.barred !== undefined && { removed: view.barred }),
     ...outlook,
     health: clusterHealthOf(view, {
       unready: unreadyOf(view, readiness),

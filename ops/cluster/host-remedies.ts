@@ -17,6 +17,7 @@ export interface HostOutline {
 export interface ClusterOutline extends Outlook {
   readonly hosts: readonly HostOutline[]
   readonly hosts_needed?: number
+  readonly removed?: readonly string[]
   readonly health?: {
     readonly reasons: readonly { readonly code: string; readonly host: string | null; readonly stopped?: true }[]
   }

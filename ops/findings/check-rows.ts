@@ -1,4 +1,3 @@
-import { counted } from '../../api/wording.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import { type Advice, type Remedy, remedyIn, remedyText, type Way, way } from '../../model/remedy.ts'
@@ -48,6 +47,12 @@ export const checkRows = {
     mayRefuse: false,
     cause: 'it is busy, or the network to it is slow',
     remedy: [way('check the network from here to it, and its load', 'carillon top')]
+  }),
+  address_unknown: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'its host may have been replaced or removed',
+    remedy: 'no host of the cluster advertises this address: correct it in CARILLON_SERVERS (client.env) or --servers'
   }),
   host_waiting: checkRow<{ host: string; cluster: ClusterOutline }>({
     severity: 'warning',
@@ -123,12 +128,12 @@ export const checkRows = {
     workaround: ({ lowering }) => lowering && remedyText([majorityWay(lowering)])
   }),
   /** `lowering` is the bucket and the properties that fit the hosts, if it accepts them. */
-  bucket_replicas: checkRow<{ missing: number; lowering: string | undefined }>({
+  bucket_replicas: checkRow<{ adding: Way; lowering: string | undefined }>({
     severity: 'warning',
     mayRefuse: false,
     cause: 'a host holds at most one replica of a key',
-    remedy: ({ missing, lowering }) => [
-      way(`add ${counted(missing, 'host')}`),
+    remedy: ({ adding, lowering }) => [
+      adding,
       ...(lowering === undefined ? [] : [way('or ask for fewer replicas', `carillon bucket set ${lowering}`)])
     ]
   }),

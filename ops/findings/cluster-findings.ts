@@ -82,7 +82,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...outlookFindings(about),
     ...reachFindings(reach, checkup?.hosts ?? [], nowMs),
     ...versionFindings(about),
-    ...(checkup === undefined ? found('not_checked', uncheckedText, {}) : bucketFindings(checkup, about.hosts, ring)),
+    ...(checkup === undefined ? found('not_checked', uncheckedText, {}) : bucketFindings(checkup, about, ring)),
     ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
     ...about.hosts.flatMap(dividingFindings),
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
@@ -136,11 +136,7 @@ function withSilence(finding: Finding, about: ClusterShown, silent: readonly Sil
 function silentFindings(about: ClusterShown, silent: readonly SilentHost[]): Finding[] {
   return silent.flatMap(({ server, why }) => {
     const there = about.hosts.filter(({ nats }) => addressIn(nats) === addressIn(server))
-    if (there.length === 0)
-      return reasonFindings(reasonOf('host_away', null, { state: 'down' }), about).map(finding => ({
-        ...finding,
-        detail: `no answer from ${server}: ${why}`
-      }))
+    if (there.length === 0) return found('address_unknown', { what: `no answer from ${server}`, why })
     const what = 'the other hosts consider it up, but it did not answer this command in time'
     return there.flatMap(host => (isAway(host) ? [] : found('host_slow', { what, why, hosts: [host.name] })))
   })

@@ -1,16 +1,18 @@
 // What an operator can do about a missing host, with commands that work as printed. It runs in a browser, too.
-import { durationText, listed } from '../../api/wording.ts'
+import { counted, durationText, listed } from '../../api/wording.ts'
 import { groupedBy } from '../../model/grouping.ts'
+import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
 import { absentNames, hasStopped } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
+import type { HealingShown } from '../plans/plan.ts'
 
 /** One address is enough for a join. The others help if that host fails meanwhile. */
 const routesMax = 3
 /** Enough to start a host. Healing resumes by itself afterwards. */
 const pauseMinutes = 10
-const onNewMachine = 'on a new machine, with the other hosts’ settings'
+const onNewMachine = 'on a new machine, set up as in docs/recovery.md#replace-a-host'
 
 /** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
 interface Called {
@@ -33,9 +35,16 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
     way(start),
     ...(healing === undefined
       ? []
-      : [way(`or let the cluster heal: ${healingText(healing, durationText)}. To give it longer`, 'carillon postpone 1h')]),
+      : [way(`or let the cluster heal: ${healingText(healing, durationText)}. To give it longer`, longerPause(healing))]),
     ...forGood.map(({ text, commands }, at) => way(`${at === 0 ? 'only' : 'or,'} if it will never return, ${text}`, ...commands))
   ]
+}
+
+/** A postponement counts from now, and replaces the one before. This one adds at least half an hour, up to the limit. */
+function longerPause({ seconds_left: left, seconds_postponed: postponed }: HealingShown): string {
+  const hours = Math.ceil(Math.max(left ?? 0, postponed) / 3_600 + 0.5)
+  const time = `${Math.min(hours, limits.healAfterMsMax / 3_600_000)}h`
+  return `carillon postpone ${time}`
 }
 
 /** The ways for all hosts that are away. Hosts that need the same steps share them. */
@@ -58,12 +67,19 @@ export function outageWays(cluster: ClusterOutline, away: readonly HostOutline[]
 function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone, newName }: Called): Way[] {
   if (host.partitions === 0) return []
   const absent = absentNames(cluster.hosts)
+  const once = absent.length > 1 ? '; commit once, after the last replace' : ''
+  const changes = cluster.plan?.state === 'staged' ? cluster.plan.changes : []
+  const staged = changes.find(change => change.replaces === host.name && change.is_dead === true)
+  if (staged !== undefined) {
+    const others = changes.length > 1 ? ', and the other staged changes' : ''
+    return [way(`carry out its staged replacement by ${staged.host}${others}${once}`, 'carillon commit --wait')]
+  }
   const ready = absent.length > 1 ? undefined : newcomersIn(cluster, host.dc).find(each => each.zone === host.zone)
   const successor = ready?.name ?? newName ?? freeName(cluster, host.name, absent.indexOf(host.name))
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
-  const caveat = `${absent.length > 1 ? '; commit once, after the last replace' : ''}${planCaveat(cluster)}`
+  const caveat = `${once}${planCaveat(cluster)}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...commands)]
-  const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}`
+  const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}. In the end, start it again without --newcomers wait`
   return [way(text, ...healingPause(cluster), `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
 }
 
@@ -110,6 +126,24 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
   ]
 }
 
+/** Has no command if a newcomer is there already, or if its join would wait for a dead host. @param owner any host of the ring */
+export function addingWay(cluster: ClusterOutline, owner: string | undefined, missing: number): Way {
+  const text = `add ${counted(missing, 'host')}`
+  const like = cluster.hosts.find(({ name }) => name === owner)
+  if (like === undefined || newcomersIn(cluster, like.dc).length > 0 || hasOutage(cluster, like.dc)) return way(text)
+  const zone = cluster.hosts.every(host => host.dc !== like.dc || host.zone === like.zone) ? like.zone : 'ZONE'
+  const names = Array.from({ length: missing }, (_, at) => freeName(cluster, like.name, at))
+  return way(
+    `${text}${missing > 1 ? ', each' : ''} ${onNewMachine}`,
+    ...names.map(name => hostCommand(cluster, name, zone, like.dc))
+  )
+}
+
+/** Whether a join would wait for a host that is down. A plan with that join would also block the host's replacement. */
+export function hasOutage({ hosts }: ClusterOutline, dc: string): boolean {
+  return absentNames(hosts.filter(host => host.dc === dc)).length > 0
+}
+
 /** Whether a newcomer is held back, and does not wait on purpose. */
 export function isHeld({ health }: ClusterOutline, name: string): boolean {
   const reasons = health?.reasons ?? []
@@ -130,10 +164,19 @@ function hostCommand({ hosts }: ClusterOutline, name: string, zone: string, dc: 
   return `carillon host --name ${name} --zone ${zone} --join ${join}${hosts.some(host => host.dc !== dc) ? ` --dc ${dc}` : ''}`
 }
 
-/** A name like `former` with a higher number than any host has: host-4 for host-2 of three. @param skipped names for others */
-function freeName({ hosts }: ClusterOutline, former: string, skipped: number, gone: readonly string[] = []): string {
+/**
+ * A name like `former` with a higher number than any host has: host-4 for host-2 of three. Removed hosts count, since they are
+ * shut out by their names.
+ * @param skipped names for others
+ */
+function freeName(
+  { hosts, removed = [] }: ClusterOutline,
+  former: string,
+  skipped: number,
+  gone: readonly string[] = []
+): string {
   const stem = /\d$/.test(former) ? former.replace(/\d+$/, '') : `${former}-`
-  const numbers = [...gone, ...hosts.map(({ name }) => name)].flatMap(name =>
+  const numbers = [...gone, ...removed, ...hosts.map(({ name }) => name)].flatMap(name =>
     name.startsWith(stem) && /^\d{1,15}$/.test(name.slice(stem.length)) ? Number(name.slice(stem.length)) : []
   )
   const number = Math.max(1, ...numbers) + 1 + Math.max(0, skipped)

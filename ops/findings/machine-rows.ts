@@ -127,7 +127,12 @@ export const machineRows = {
     severity: ({ secondsLeft }) => below({ warning: 21 * day, problem: 14 * day }, secondsLeft),
     mayRefuse: false,
     cause: 'clients and other hosts refuse an expired certificate',
-    remedy: 'replace the files of tls.cert and tls.key; no restart is needed'
+    remedy: [
+      way(
+        'replace the files of tls.cert and tls.key. No restart is needed, but under systemd a reload is',
+        'systemctl reload carillon'
+      )
+    ]
   }),
   memory: checkRow<{ shareLeft: number }>({
     severity: ({ shareLeft }) => below({ warning: 0.1, problem: 0.05 }, shareLeft),

@@ -5,12 +5,14 @@ import { awayNames } from '../cluster/host-states.ts'
 import { cannotHeal, obstacleOf } from '../plans/healing-text.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
-import { isHeld } from './host-ways.ts'
+import { hasOutage, isHeld } from './host-ways.ts'
 
 /** What waits for an operator, but leaves the health of the cluster as it is. */
 export function outlookFindings(cluster: ClusterShown): Finding[] {
   const { hosts, healing } = cluster
-  const spares = hosts.filter(({ name, state, waiting }) => state === 'joining' && waiting === true && !isHeld(cluster, name))
+  const spares = hosts.filter(
+    ({ name, dc, state, waiting }) => state === 'joining' && waiting === true && !isHeld(cluster, name) && !hasOutage(cluster, dc)
+  )
   return [
     ...(healing?.state === 'blocked'
       ? found('healing_blocked', { what: cannotHeal, why: obstacleOf(healing), away: awayNames(hosts) })

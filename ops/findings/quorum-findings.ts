@@ -1,10 +1,12 @@
 import { counted } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import type { Way } from '../../model/remedy.ts'
 import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
-import type { HostShown, RingShown } from '../cluster/cluster.ts'
+import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayNames, isUp } from '../cluster/host-states.ts'
 import type { Finding } from './finding.ts'
 import { found, type HealthReason, reasonOf } from './health-table.ts'
+import { addingWay } from './host-ways.ts'
 
 /**
  * Counts the matching partitions, and lists their owners that are away.
@@ -51,14 +53,16 @@ export function zoneFindings({ owners }: RingShown, hosts: readonly HostShown[])
 }
 
 /** Buckets whose properties ask for more hosts than there are. */
-export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: readonly HostShown[], ring: RingShown): Finding[] {
+export function bucketFindings({ defaults, buckets }: CheckupShown, cluster: ClusterShown, ring: RingShown): Finding[] {
+  const { hosts } = cluster
   // Only this datacenter's hosts count: they are the ones that own partitions in its ring.
   const owners = new Set(ring.owners.flat())
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
   const away = awayNames(hosts).filter(name => owners.has(name))
+  const adding = (missing: number): Way => addingWay(cluster, [...owners].sort().at(-1), missing)
   return [
-    ...needsFindings(undefined, defaults, owners.size, up, away, defaults.n),
-    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, away, defaults.n)),
+    ...needsFindings(undefined, defaults, owners.size, up, away, defaults.n, adding),
+    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, away, defaults.n, adding)),
     ...buckets.flatMap(each => resizeFindings(each, awayNames(hosts)))
   ]
 }
@@ -77,7 +81,8 @@ function needsFindings(
   hosts: number,
   up: number,
   away: readonly string[],
-  clusterN: number
+  clusterN: number,
+  adding: (missing: number) => Way
 ): Finding[] {
   const subject = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
@@ -100,5 +105,5 @@ function needsFindings(
     .join(' ')
   const what = `${subject}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`
   const lowering = n <= clusterN ? undefined : `${bucket} ${lowered}`
-  return [...findings, ...found('bucket_replicas', what, { missing: n - hosts, lowering })]
+  return [...findings, ...found('bucket_replicas', what, { adding: adding(n - hosts), lowering })]
 }

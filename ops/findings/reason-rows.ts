@@ -99,7 +99,7 @@ export const reasonRows = {
     knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
     remedy({ host }, cluster) {
       const member = cluster.hosts.find(({ name }) => name === host)
-      return member === undefined ? 'start this host again, or leave it out of --servers' : awayWays(cluster, member)
+      return member === undefined ? 'start it again' : awayWays(cluster, member)
     }
   }),
   /** `without` names the hosts that healing took out. See the setting `healToTwo`. */

@@ -472,3 +472,40 @@ t.test('doctor: a host that is down refuses the connection → the headline is t
     { lines: ['b is down', 'seen from here: connect ECONNREFUSED'] }
   ])
 })
+
+function findingIn(cluster: ClusterFacts, wanted: string) {
+  return findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === wanted)
+}
+
+t.test('doctor: healing is hours or days away → the time in two units, and a postponement that is longer', async t => {
+  const facts = clusterWith({ hosts: { b: { state: 'down' } } })
+  for (const [left, text, time] of [
+    [1_799, /in 29 minutes/, '1h'],
+    [4 * 3_600 - 1, /in 3 hours 59 minutes/, '5h'],
+    [30 * 86_400 - 1, /in 29 days 23 hours/, '720h']
+  ] as const) {
+    const healing = { state: 'postponed', host: 'b', seconds_left: left, seconds_postponed: left, detail: 'b goes' } as const
+    const { ways } = findingIn({ ...facts, about: { ...facts.about, healing } }, 'host_away')!
+    fits(t, ways![1], { text, commands: [`carillon postpone ${time}`] })
+    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*start it again without --newcomers wait/)
+  }
+})
+
+t.test('doctor: an address of no host is silent → only a warning, which names the variable', async t => {
+  const silent = [{ server: 'nats://gone:7420', why: 'refused' }]
+  fits(t, findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
+    { severity: 'warning', code: 'address_unknown', detail: /gone:7420: refused/, remedy: /CARILLON_SERVERS/ }
+  ])
+})
+
+t.test('doctor: a certificate expires → the remedy has the reload for systemd', async t => {
+  const cluster = clusterWith({ checkups: { a: { machine: { ...machine, certificate_expires_ms: nowMs + 1_000 } } } })
+  fits(t, findingIn(cluster, 'certificate')!.ways, [{ commands: ['systemctl reload carillon'] }])
+})
+
+t.test('doctor: n=5 with four hosts → the command for a fifth, unless a host is down', async t => {
+  const commandsWith = (a: Partial<HostShown>) =>
+    findingIn(clusterWith({ hosts: { a }, bucket: { n: 5, r: 0, w: 0 } }), 'bucket_replicas')!.ways![0]!.commands
+  t.same(commandsWith({ route: 'a:7620' }), ['carillon host --name d-2 --zone zone1 --join a:7620'])
+  t.same(commandsWith({ state: 'down' }), [])
+})

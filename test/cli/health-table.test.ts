@@ -235,6 +235,7 @@ const ofCaller = [
   'no_cluster',
   'not_checked',
   'host_slow',
+  'address_unknown',
   'configuration',
   'data_refused',
   'own_cluster',
@@ -392,4 +393,11 @@ t.test('two hosts are down → the console has the commands of the doctor', asyn
   const trouble = { ...outage, hosts, reasons: [...outage.reasons, reasonOf('host_away', 'c', { state: 'down' })] }
   const commands = consoleOf(trouble).concerns[0]!.ways!.flatMap(way => way.commands)
   t.same(commands, (await printed(trouble, 'doctor')).match(/(?<=^ +)carillon .*/gm))
+})
+
+t.test('a dead host blocks a join → status prints the commands on one line', async t => {
+  const command = 'carillon abort && carillon replace b d --commit'
+  const sentence = `d cannot join while b is down. If b is gone for good, let d take its place: ${command}`
+  const text = await printed({ reasons: [reasonOf('join_blocked', 'd', {}, sentence)] }, 'status')
+  t.match(text, new RegExp(`place:\\n +${command}\\n`))
 })

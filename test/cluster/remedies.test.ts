@@ -116,7 +116,7 @@ t.test('the access of a user is about to expire → the remedy extends it', asyn
 t.test('buckets ask for more hosts than there are → only changes that they accept are advised', async t => {
   const rig = await new JobRig(1, { hosts: 2 }).setUp()
   await follow(t, rig, 'bucket set wide n=5 r=4 w=1')
-  await follow(t, rig, ...(await advisedAt(rig, 'bucket_replicas')))
+  await follow(t, rig, ...(await advisedAt(rig, 'bucket_replicas')).filter(line => !line.startsWith('host ')))
   fits(t, await rig.admin('h1', 'bucket-get', { bucket: 'wide' }), { n: 2, r: 2, w: 1 })
   const single = new JobRig(2, { replicas: 1 })
   await follow(t, single, ...(await advisedAt(single, 'quorum_at_risk')))
@@ -146,11 +146,23 @@ t.test('hosts wait, or are lost one by one → they are joined, removed and repl
   lose(rig, 'h4')
   await settle('host_away', lines => lines.slice(-1))
   lose(rig, 'h3')
+  t.match((await advisedAt(rig, 'host_away'))[0], /^host --name h5 /, 'h4 is shut out by its name')
   await settle('bucket_unmet')
   addNewcomer(rig)
   await settle('host_away', lines => lines.slice(0, 2))
   lose(rig, 'h2')
   await settle('host_away', lines => lines.slice(-1))
+})
+
+t.test('a host is lost beside a spare → no join is advised, and once the replacement is staged, only its commit', async t => {
+  const rig = new JobRig(10)
+  addNewcomer(rig)
+  lose(rig, 'h3')
+  t.same(await advisedAt(rig, 'host_waiting'), [])
+  await follow(t, rig, 'replace h3 h4')
+  t.same((await advisedAt(rig, 'host_away')).slice(0, -1), ['commit --wait'])
+  await follow(t, rig, 'commit --wait')
+  t.same(await advisedAt(rig, 'host_away'), [])
 })
 
 t.test('two of three hosts are lost → the removals that are advised do not wait for each other', async t => {

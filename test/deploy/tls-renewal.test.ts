@@ -230,7 +230,7 @@ t.test(
       rig.warnings.map(line => /"days":(-?\d+)/.exec(line)?.[1]),
       ['20', '19', '18', '17']
     )
-    t.match(rig.warnings[0], /expires soon: replace the file/)
+    t.match(rig.warnings[0], /expires soon: replace the file.*systemctl reload carillon/)
     await rig.days(20)
     t.equal(rig.warnings.length, 24)
     t.match(rig.warnings.at(-1), /has expired.*"days":-3/)
