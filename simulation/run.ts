@@ -310,6 +310,11 @@ class Run {
     if (slowScans === undefined) return
     const cluster = this.#cluster
     cluster.simulation.run(fromMs / 2)
+    // A join would miss the filler, which then had only the founder's copy.
+    const isFormed = (): boolean =>
+      this.#ringViews().flatMap(({ hosts }) => hosts.filter(({ standing }) => standing === 'up')).length === this.#names().length
+    if (!cluster.simulation.runUntil(isFormed, fromMs / 2))
+      this.#check.report('I16', undefined, 'the cluster does not form in time')
     placeFiller(cluster, this.#ringViews(), slowScans)
     for (const atMs of slowScans.killsMs)
       cluster.simulation.at(atMs, () => {

@@ -18,6 +18,7 @@ import { wrongSummaries } from '../../simulation/checks/replica-check.ts'
 import { plainPut } from '../../simulation/clients/plain-put.ts'
 import type { SimulatedCluster, SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { fillerOf, fillerPairs, killExchanges } from '../../simulation/faults/slow-scans.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import { areEqual, crashesOf, keyAt, place, recordOf, startAll, stoppedCluster, sumOf } from './exchange-cluster.ts'
@@ -298,4 +299,9 @@ t.test('simulation: a seed with slow scans → passes are resumed, and no invari
   })
   t.same(violations, [])
   t.ok(resumed > 0)
+})
+
+t.test('slow scans: the cluster forms late, and its founder dies → the filler was placed on all owners, and stays', async t => {
+  const shape = { hosts: 3, threads: 1, minutes: 0.25, pauseMs: 400, faults: faultKinds, hasSlowScans: true }
+  t.strictSame(runScenario(drawScenario({ seed: 534_046_989, ...shape })).violations, [])
 })
