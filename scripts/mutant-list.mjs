@@ -71,7 +71,10 @@ export const mutants = {
   // A floor covers the writes that are in flight during its round.
   'hasty-floor': {
     kind: 'plain',
-    edits: [[floorRound, 'witnesses, [...minting, ...unsettled])', 'witnesses, minting)']]
+    edits: [
+      [floorRound, 'witnesses, [...minting, ...unsettled])', 'witnesses, minting)'],
+      [floor, '!covers(own, vnode, counter)) return true', 'false) return true']
+    ]
   },
   // A floor is proved while a host keeps hints.
   'floor-over-hints': {
