@@ -65,7 +65,7 @@ function explainWaiting(state: GossipState, context: GossipContext): void {
   if (misplacement === undefined)
     return context.log.info(
       { name: self.name },
-      'this host is waiting for permission to join: run carillon join NAME, then carillon commit'
+      'this host is waiting for permission to join: run carillon join NAME or carillon replace OLD NAME, then carillon commit'
     )
   const { detail, remedy } = misplacementText(misplacement)
   context.log.warn({ name: self.name, zone: self.zone, zones: misplacement.expected }, `${detail}: ${remedy}`)
