@@ -17,6 +17,7 @@ const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_ou
 const joins = 'joins with values of 100 to 1,000 bytes; bench/targets/much-data.ts and bench/beyond-memory.ts check it'
 const beyondMemory = 'bench/beyond-memory.ts: writes of a join, less those of requests'
 const spreadCommits = 'storage/table/record-writes.ts: spread'
+const slowCores = 'carillon bench of 0.6.0 on an Intel Xeon; kept for slow cores, see docs/capacity.md'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
 /**
@@ -164,8 +165,8 @@ export const capacityConstants = Object.freeze({
   joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', joins),
   joinRequestBytes: constant(7_000, 'B', 'what a joining host stores for each request to its disk', beyondMemory),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
-  putUs: constant(204, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
-  getUs: constant(99, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putUs: constant(204, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', slowCores),
+  getUs: constant(99, 'µs', 'CPU of a get, the same, R=2', slowCores),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(

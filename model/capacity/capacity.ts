@@ -115,7 +115,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['forwarded share', 'by caller: nats 1 − n ÷ (hosts × data threads), owner 0, client 0, http 1'],
   [
     'cost of size',
-    `base (${basesText}) × bus messages ÷ those at n = 3 and r = 2 + forwarded share × ${measuredCosts.hop}; from docs/performance.md, More hosts and threads`
+    `base (${basesText}) × bus messages ÷ those at n = 3 and r = 2 + forwarded share × ${measuredCosts.hop}; from bench/scale.ts of 0.8.0 on an Intel Xeon`
   ],
   [
     'CPU of a put',

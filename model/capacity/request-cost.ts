@@ -3,11 +3,11 @@ export const callers = ['nats', 'owner', 'client', 'http'] as const
 export type Caller = (typeof callers)[number]
 
 /**
- * CPU of all hosts, relative to a plain NATS request among three hosts with one data thread each. The measurements are in
- * docs/performance.md, More hosts and threads.
+ * CPU of all hosts, relative to a plain NATS request among three hosts with one data thread each. These are the highest costs that
+ * bench/scale.ts has measured on slow cores: see docs/decisions/0065-capacity-model.md.
  */
 export const measuredCosts = Object.freeze({
-  /** Forwarding a request to the thread that owns its key, at the dearest price that was measured. */
+  /** Forwarding a request to the thread that owns its key. */
   hop: 1.0,
   /** A request without that hop. */
   base: Object.freeze<Record<Caller, number>>({ nats: 1, owner: 1.3, client: 1.3, http: 2 }),

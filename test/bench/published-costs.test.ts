@@ -1,19 +1,18 @@
 import t from 'tap'
 import { publishedCosts, throughputSvg } from '../../bench/scale/published-costs.ts'
+import { capacityConstants as known } from '../../model/capacity/capacity-constants.ts'
 import { callers, requestCost } from '../../model/capacity/request-cost.ts'
 import { read } from '../project/checkout.ts'
 
 const published = publishedCosts(read('docs/performance.md'))
 
-t.test('more hosts: each measured cluster and kind of caller → the cost model is not below it', async t => {
+t.test('more hosts: each measured cluster and kind of caller → the estimated CPU is not below it', async t => {
   const { baseUs, clusters } = published
+  const mixedUs = (known.getUs.value + known.putUs.value) / 2
   t.ok(clusters.some(({ hosts }) => hosts === 12))
   for (const { hosts, threads, costs } of clusters)
     for (const [at, caller] of callers.entries())
-      t.ok(
-        requestCost({ caller, hosts, threads, n: 3 }) >= (costs[at]! * baseUs[at]!) / baseUs[0]!,
-        `${caller}, ${hosts}x${threads}`
-      )
+      t.ok(requestCost({ caller, hosts, threads, n: 3 }) * mixedUs >= costs[at]! * baseUs[at]!, `${caller}, ${hosts}x${threads}`)
 })
 
 t.test('more hosts: the picture → shows the figures of the table', async t => {

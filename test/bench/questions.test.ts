@@ -25,20 +25,25 @@ t.test('turns: two subjects, three rounds → they alternate, and each figure ha
   ])
 })
 
-t.test('docs/performance.md: a section with a table of figures → names an existing command and a processor', async t => {
-  const advice = ['Tune it', 'Run the benchmarks']
-  const sections = read('docs/performance.md')
-    .split(/^## /m)
-    .map(text => ({ title: text.slice(0, text.indexOf('\n')), text }))
-    .filter(({ title, text }) => text.includes('\n|--') && !advice.includes(title))
-  t.ok(sections.length > 0)
-  for (const { title, text } of sections) {
-    const sources = [
-      ...[...text.matchAll(/node\s+build\/(bench\/\S+)\.js/g)].map(([, name]) => `${name}.ts`),
-      ...[...text.matchAll(/npx carillon (\w+)/g)].map(([, name]) => `cli/commands/${name}.ts`)
-    ]
-    t.ok(sources.length > 0, `${title}: a command`)
-    for (const source of sources) t.ok(existsSync(join(root, source)), `${title}: ${source}`)
-    t.ok(/AMD\s+EPYC|Intel\s+Xeon/.test(text), `${title}: a processor`)
+t.test(
+  'docs/performance.md: a section with a table of figures → names an existing command; the page, its release and processor',
+  async t => {
+    const advice = ['Tune it', 'Run the benchmarks']
+    const sections = read('docs/performance.md')
+      .split(/^## /m)
+      .map(text => ({ title: text.slice(0, text.indexOf('\n')), text }))
+      .filter(({ title, text }) => text.includes('\n|--') && !advice.includes(title))
+    t.ok(sections.length > 0)
+    for (const { title, text } of sections) {
+      const sources = [
+        ...[...text.matchAll(/node\s+build\/(bench\/\S+)\.js/g)].map(([, name]) => `${name}.ts`),
+        ...[...text.matchAll(/npx carillon (\w+)/g)].map(([, name]) => `cli/commands/${name}.ts`)
+      ]
+      t.ok(sources.length > 0, `${title}: a command`)
+      for (const source of sources) t.ok(existsSync(join(root, source)), `${title}: ${source}`)
+    }
+    const [opening = ''] = read('docs/performance.md').split(/^## /m)
+    t.match(opening, `All figures are of ${(JSON.parse(read('package.json')) as { version: string }).version},`)
+    t.ok(/AMD\s+EPYC|Intel\s+Xeon/.test(opening), 'a processor')
   }
-})
+)

@@ -63,9 +63,10 @@ function publishedRows(heading: string): string[][] {
     )
 }
 
-t.test('capacity: the CPU of a get and a put → that of the first row of docs/performance.md', async t => {
+t.test('capacity: the CPU of a get and a put → one to four times that of the first row of docs/performance.md', async t => {
   const [head = [], first = []] = publishedRows('Figures')
-  t.equal(`${known.getUs.value} / ${known.putUs.value}`, first[head.findIndex(name => name.includes('CPU'))])
+  const [getUs, putUs] = first[head.findIndex(name => name.includes('CPU'))]!.split(' / ').map(Number)
+  for (const times of [known.getUs.value / getUs!, known.putUs.value / putUs!]) t.ok(times >= 1 && times <= 4, `${times} times`)
 })
 
 t.test('capacity: every constant names its source', async t => {
