@@ -2,6 +2,7 @@ import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
 import { mergedBytes } from '../../../actors/vnode/writes/merged-bytes.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import { seenStampId } from '../../../model/versions/seen-stamp.ts'
 import { limits } from '../../../model/limits.ts'
 import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
@@ -162,7 +163,9 @@ table('floor, strip', {
 
 const deletedAhead = replicate(recordOf(idA, 5, { tombstone: true, value: Buffer.alloc(0), modifiedMs: 500 }))
 const setAt = (modifiedMs: number): Step => write({ resolver: 'last-write-wins', modifiedMs })
-const hasSeen = (...vector: number[]) => ({ replies: [{ kind: 'minted', context: { vector } }, { kind: 'stored' }] })
+const hasSeen = (...vector: number[]) => ({
+  replies: [{ kind: 'minted', context: { vector: [seenStampId, Number, ...vector] } }, { kind: 'stored' }]
+})
 const [replacesDelete, replacesNothing] = [ownId < idA ? hasSeen(ownId, 1, idA, 5) : hasSeen(idA, 5, ownId, 1), hasSeen(ownId, 1)]
 const page = (after: Key | undefined, upTo: Key | undefined, purges: Purges): Step =>
   send({ kind: 'take', intake: 'i', after, upTo, pairs: [], resolvers: [], floors: [{ n: 3, vector: floor, classes, purges }] })
