@@ -215,7 +215,7 @@ t.test('write: at a vnode that may have lost its earlier writes → those surviv
 })
 
 t.test('contextForClient: a context of 300 entries → cut to the current versions, and covers nothing unseen', async t => {
-  const vector = Array.from({ length: 300 }, (_, at) => [at + 1, 5]).flat()
+  const vector = Array.from({ length: 300 }, (_, at) => [at < 3 ? at + 1 : 1_000 + at, 5]).flat()
   const record = { context: { vector, cloud: [3, 9] }, versions: [sibling(1, 4), sibling(2, 5), sibling(3, 9)] }
   t.strictSame(contextForClient(record), { vector: [1, 5, 2, 5], cloud: [3, 9] })
 })
