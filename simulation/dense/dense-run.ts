@@ -25,7 +25,7 @@ import { NeverRests } from '../simulation.ts'
 import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
 import { DenseFeed } from './dense-feed.ts'
 import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario } from './dense-scenario.ts'
-import { commitMs, type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
+import { type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
 import { messageLine, recordText } from './dense-trace.ts'
 import { LateMessages } from './late-messages.ts'
 import { LongLocks } from './long-locks.ts'
@@ -114,6 +114,11 @@ class DenseRun implements DenseWorld {
       gossip: this.#gossip,
       onWrite: write => (write.record === write.before ? undefined : this.#wrote(write))
     })
+    // A change may wait behind a slow flush, and so miss a snapshot that was taken long after its store had it.
+    for (const { host } of this.#restores)
+      this.cluster.machine(host).disk.onWritten = changes => {
+        for (const { key } of changes) this.#noteUndone(host, key)
+      }
     this.cluster.clock.hasWholeWallMs = scenario.kind !== 'consistent'
     this.dice = this.cluster.random.fork('subject')
     this.#killDice = this.cluster.random.fork('purge kills')
@@ -188,19 +193,22 @@ class DenseRun implements DenseWorld {
 
   #wrote(write: StoreWrite): void {
     const { machine, record } = write
-    const isHint = write.key > hintsStart && write.key < hintsEnd
-    const key = isHint ? keyOfHint(write.key) : write.key
-    if (bucketOf(key) === this.bucket) {
-      this.say?.(`  ${isHint ? 'hint' : 'disk'} ${machine.name} ${keyText(key)} ${recordText(record)}`)
-      const sinceMs = this.cluster.clock.now() - this.#loadFromMs
-      for (const { host, atMs, ageMs, undone } of this.#restores)
-        if (host === machine.name && sinceMs > atMs - ageMs - commitMs && sinceMs <= atMs) undone.add(key)
-    }
+    const key = usersKeyOf(write.key)
+    if (bucketOf(key) === this.bucket)
+      this.say?.(`  ${key === write.key ? 'disk' : 'hint'} ${machine.name} ${keyText(key)} ${recordText(record)}`)
+    this.#noteUndone(machine.name, write.key)
     if (write.key <= systemKeysEnd) return this.#subject.noted?.(write)
     if (bucketOf(key) !== this.bucket) return
     this.#late.happened(record === undefined ? 'purge' : 'write')
     if (record === undefined) this.#interruptPurge(key, machine)
     this.#subject.wrote(write)
+  }
+
+  /** Notes a change that a store or its disk takes between a snapshot and its restore. */
+  #noteUndone(name: string, stored: Key): void {
+    const sinceMs = this.cluster.clock.now() - this.#loadFromMs
+    for (const { host, atMs, ageMs, undone } of this.#restores)
+      if (host === name && sinceMs >= atMs - ageMs && sinceMs <= atMs) undone.add(usersKeyOf(stored))
   }
 
   /** Sometimes kills an owner that has yet to purge this key, so that it returns with a tombstone that the others lack. */
@@ -341,4 +349,9 @@ class DenseRun implements DenseWorld {
     }
     this.#feed?.check(new Map([...finals].filter(([key]) => this.#keys.has(key))))
   }
+}
+
+/** The key itself, or the one that a hint is for. */
+function usersKeyOf(stored: Key): Key {
+  return stored > hintsStart && stored < hintsEnd ? keyOfHint(stored) : stored
 }

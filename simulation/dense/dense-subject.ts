@@ -55,8 +55,6 @@ export interface DenseSubject {
   check(key: Key, values: readonly string[], readMs: number): void
 }
 
-/** A change has reached the disk after this time. */
-export const commitMs = 2
 /** A time to live that is longer than any run. */
 export const lastingMs = 3_600_000
 

@@ -15,7 +15,7 @@ import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/sibl
 import { counterOf, type Dot } from '../../model/versions/version-vector.ts'
 import type { Machine, StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
-import { commitMs, type DenseWorld, recordOn } from './dense-subject.ts'
+import { type DenseWorld, recordOn } from './dense-subject.ts'
 import { recordText, versionText } from './dense-trace.ts'
 
 /** A version that some store has taken. A touch makes further copies of it, with later stamps. */
@@ -35,6 +35,8 @@ interface Tracked {
 type OnReplaced = (key: Key, version: Sibling, record: Siblings) => void
 
 const noBytes = new Uint8Array(0)
+/** A change has reached a quick disk after this time. */
+const commitMs = 2
 
 /**
  * Checks on disks that floors, hints and erasure keep what was acknowledged, and let nothing return. These rules break long before

@@ -43,7 +43,7 @@ export class VirtualDisk {
   /** The part of those that is reported as data from before a healing. */
   setAsideBytes = 0
   /** Called after each write. */
-  onWritten: (() => void) | undefined
+  onWritten: ((changes: readonly Change[]) => void) | undefined
   /** Simulates a full disk, whatever its size: writes and erasures fail, reads work. */
   full = false
   /** Simulates a failing disk: writes fail. */
@@ -86,7 +86,7 @@ export class VirtualDisk {
       apply(this.#visible, change)
       this.#corrupt.get(change.partition)?.delete(change.key)
     }
-    this.onWritten?.()
+    this.onWritten?.(changes)
   }
 
   /** Call before the change is applied. */

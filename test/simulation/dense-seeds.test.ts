@@ -42,6 +42,10 @@ t.test('I8: a put has read a hint from a fast clock, which is then touched → t
   t.strictSame(runDenseSeed({ seed: 50_271_102, kind: 'last-write-wins' }).violations, [])
 })
 
+t.test('I1: a write waits behind a slow flush, and misses the snapshot of a disk → its copy counts as rolled back', async t => {
+  t.strictSame(runDenseSeed({ seed: 602_693_478, kind: 'last-write-wins' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
