@@ -47,8 +47,11 @@ export function needRefusal(access: Access, need: Need, { bucket, prefix }: Name
       if (isAtLeast(access.role, 'operator') && mayRead) return undefined
       return `the user ${access.user} may not read all data: this needs an admin, or an operator with a grant for every bucket`
     }
-    default:
-      if (isAtLeast(access.role, need)) return undefined
-      return `the user ${access.user} is ${access.role === 'reader' || access.role === 'writer' ? 'a' : 'an'} ${access.role}, but this needs the role ${need}`
+    default: {
+      const { user, role } = access
+      if (isAtLeast(role, need)) return undefined
+      const remedy = `ask an admin to do it, or to give you that role (carillon user change ${user} --role ${need})`
+      return `the user ${user} is ${role === 'operator' ? 'an' : 'a'} ${role}, but this needs the role ${need}: ${remedy}`
+    }
   }
 }

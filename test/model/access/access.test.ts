@@ -60,6 +60,13 @@ t.test('needs: a request for a prefix, with each role and kind of grant → allo
   }
 })
 
+t.test('needs: a role that is too low → the refusal names the command that gives the right one', async t => {
+  t.match(
+    needRefusal(accessOf('ann', 'writer', [whole]), 'operator', part),
+    /^the user ann is a writer, but this needs the role operator: .*\(carillon user change ann --role operator\)$/
+  )
+})
+
 t.test('grant: given as text or as an object → keeps its prefix, and stays read-only', async t => {
   for (const given of ['shop', { bucket: 'shop' }]) t.strictSame(givenGrant(given), whole)
   t.strictSame(givenGrant('*'), { bucket: '*', prefix: '' })
