@@ -1,5 +1,14 @@
 import { isUtf8 } from 'node:buffer'
-import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../model/json-text.ts'
+import {
+  elementsOf,
+  endOfString,
+  isSpace,
+  isTooDeep,
+  jsonTextOf,
+  membersOf,
+  textMember,
+  type JsonMembers
+} from '../../model/json-text.ts'
 import { bytesType, jsonType, parseJson, textOfBytes } from '../../api/json-value.ts'
 import { withoutFence } from '../../model/consistent/lock-holder.ts'
 import { isFault } from '../../model/fault.ts'
@@ -103,14 +112,19 @@ export function lineOfPair(
 
 function valueMembers(bucket: string, { value, contentType: stored }: Version): string {
   const contentType = bucket === lockBucket ? withoutFence(stored) : stored
-  // A newline would end the line, and an import drops white space around a value. Such values are exported as base64.
-  const fitsLine = !value.includes(0x0a) && !value.includes(0x0d) && !isSpace(value[0] ?? 0) && !isSpace(value.at(-1) ?? 0)
-  // So is a value with a byte order mark, which is not valid inside a line.
-  if (contentType === jsonType && fitsLine && isUtf8(value) && parseJson(textOfBytes(value)) !== undefined) {
-    return `"value":${textOfBytes(value)}`
-  }
+  if (contentType === jsonType && fitsLine(value)) return `"value":${textOfBytes(value)}`
   const type = contentType === bytesType ? '' : `,"content_type":${JSON.stringify(contentType)}`
   return `"value_base64":"${base64Of(value)}"${type}`
+}
+
+/**
+ * Whether an import reads a JSON value back as the same bytes. A newline would end the line, and white space around the value is
+ * dropped. Among its siblings, a value lies three levels deep.
+ */
+function fitsLine(value: Uint8Array): boolean {
+  if (value.includes(0x0a) || value.includes(0x0d) || isSpace(value[0] ?? 0) || isSpace(value.at(-1) ?? 0)) return false
+  const text = textOfBytes(value)
+  return isUtf8(value) && parseJson(text) !== undefined && !isTooDeep(`[[[${text}]]]`)
 }
 
 /** @throws {BadLine} */

@@ -3,6 +3,7 @@ import t from 'tap'
 import { linesOf } from '../../cli/pairs/ndjson-lines.ts'
 import { BadLine, lineOfPair, pairOfLine } from '../../cli/pairs/pair-line.ts'
 import { bytesOfBase64 } from '../../cli/text/pair-text.ts'
+import { jsonDepthMax } from '../../model/json-text.ts'
 import fc from '../properties.ts'
 import { chunksOf } from './test-terminal.ts'
 
@@ -97,6 +98,15 @@ t.test('pair lines: JSON after a byte order mark → exported as valid JSON, and
     t.doesNotThrow(() => JSON.parse(line))
     const back = pairOfLine(bytes(line.trimEnd()), 'default')
     t.same([Buffer.from(back.value), back.contentType], [value, 'application/json'])
+  }
+})
+
+t.test('pair lines: JSON that is nested almost to the limit, or beyond it → read back, also among siblings', async t => {
+  for (let depth = jsonDepthMax - 4; depth <= jsonDepthMax + 1; depth++) {
+    const version = { value: bytes(`${'['.repeat(depth)}${']'.repeat(depth)}`), contentType: 'application/json' }
+    const found = { versions: [version, version], context: '', strength: 'strong', receipt: undefined } as const
+    const back = pairOfLine(bytes(lineOfPair('default', bytes('k'), found, true, 0).trimEnd()), 'default')
+    t.same([back.value.length, back.contentType, back.older?.length], [2 * depth, 'application/json', 1])
   }
 })
 
