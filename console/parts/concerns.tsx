@@ -61,7 +61,9 @@ export function Ways({ ways }: { readonly ways: readonly Way[] }) {
           <WithCode text={`${text}${commands.length === 0 ? '.' : ':'}`} />
           {commands.map(command => (
             <pre key={command} class="command">
-              {visible(command)}
+              {visible(command)
+                .split(' ')
+                .map((word, place) => [place > 0 && ' ', <span key={place}>{word}</span>])}
             </pre>
           ))}
         </li>
