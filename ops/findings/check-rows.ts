@@ -52,7 +52,8 @@ export const checkRows = {
     severity: 'warning',
     mayRefuse: false,
     cause: 'its host may have been replaced or removed',
-    remedy: 'no host of the cluster advertises this address: correct it in CARILLON_SERVERS (client.env) or --servers'
+    remedy:
+      'no host advertises this address. Unless it is another name for a host that is down, correct it in CARILLON_SERVERS (client.env) or --servers'
   }),
   host_waiting: checkRow<{ host: string; cluster: ClusterOutline }>({
     severity: 'warning',

@@ -4,7 +4,7 @@ import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
-import { absentNames, hasStopped } from '../cluster/host-states.ts'
+import { absentNames, awayNames, hasStopped } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
 
@@ -70,17 +70,20 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const once = absent.length > 1 ? '; commit once, after the last replace' : ''
   const changes = cluster.plan?.state === 'staged' ? cluster.plan.changes : []
   const staged = changes.find(change => change.replaces === host.name && change.is_dead === true)
-  if (staged !== undefined) {
+  if (staged !== undefined && !awayNames(cluster.hosts).includes(staged.host)) {
     const others = changes.length > 1 ? ', and the other staged changes' : ''
     return [way(`carry out its staged replacement by ${staged.host}${others}${once}`, 'carillon commit --wait')]
   }
   const ready = absent.length > 1 ? undefined : newcomersIn(cluster, host.dc).find(each => each.zone === host.zone)
   const successor = ready?.name ?? newName ?? freeName(cluster, host.name, absent.indexOf(host.name))
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
-  const caveat = `${once}${planCaveat(cluster)}`
-  if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...commands)]
+  // The plan's successor is gone too, so the plan cannot be completed.
+  const abort = staged === undefined ? [] : ['carillon abort']
+  const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is away too`}`
+  if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
   const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}. In the end, start it again without --newcomers wait`
-  return [way(text, ...healingPause(cluster), `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`, ...commands)]
+  const start = `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`
+  return [way(text, ...healingPause(cluster), ...abort, start, ...commands)]
 }
 
 /** Healing would take a newcomer as soon as it appears, and the commands that follow would be refused. */

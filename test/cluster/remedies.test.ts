@@ -165,6 +165,20 @@ t.test('a host is lost beside a spare → no join is advised, and once the repla
   t.same(await advisedAt(rig, 'host_away'), [])
 })
 
+t.test('a staged successor is lost too → its plan is aborted, and another host takes the place', async t => {
+  const rig = new JobRig(10)
+  addNewcomer(rig)
+  lose(rig, 'h3')
+  await follow(t, rig, 'replace h3 h4')
+  lose(rig, 'h4')
+  const [abort, start, ...replacing] = (await advisedAt(rig, 'host_away')).slice(0, 4)
+  t.match(start, /^host --name h5 /)
+  await follow(t, rig, abort!)
+  addNewcomer(rig)
+  await follow(t, rig, ...replacing)
+  t.same(await advisedAt(rig, 'host_away'), ['remove h4 --wait'])
+})
+
 t.test('two of three hosts are lost → the removals that are advised do not wait for each other', async t => {
   const rig = new JobRig(8)
   for (const host of ['h2', 'h3']) lose(rig, host)
