@@ -8,7 +8,6 @@ import { BrokenInvariant } from '../../model/assertion.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { bucketOf, type Key, keyOfText, keyText, lockBucket, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { type BranchCounts, countBranches } from '../../model/rare-branches.ts'
-import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { DeadlineWatch } from '../checks/deadline-watch.ts'
 import { finalReader } from '../checks/final-reader.ts'
@@ -25,7 +24,7 @@ import { NeverRests } from '../simulation.ts'
 import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
 import { DenseFeed } from './dense-feed.ts'
 import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario } from './dense-scenario.ts'
-import { type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
+import { type DenseCall, type DenseSubject, type DenseWorld, recordOn, usersKeyOf } from './dense-subject.ts'
 import { messageLine, recordText } from './dense-trace.ts'
 import { LateMessages } from './late-messages.ts'
 import { LongLocks } from './long-locks.ts'
@@ -349,9 +348,4 @@ class DenseRun implements DenseWorld {
     }
     this.#feed?.check(new Map([...finals].filter(([key]) => this.#keys.has(key))))
   }
-}
-
-/** The key itself, or the one that a hint is for. */
-function usersKeyOf(stored: Key): Key {
-  return stored > hintsStart && stored < hintsEnd ? keyOfHint(stored) : stored
 }

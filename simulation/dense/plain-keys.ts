@@ -10,7 +10,7 @@ import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import { idOf, type Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
-import type { DenseCall, DenseWorld } from './dense-subject.ts'
+import { type DenseCall, type DenseWorld, usersKeyOf } from './dense-subject.ts'
 import { StampProof } from './stamp-proof.ts'
 import { StandInProof } from './stand-in-proof.ts'
 import { UnvotedKeys, type WriteFields } from './unvoted-keys.ts'
@@ -36,7 +36,7 @@ export class PlainKeys extends UnvotedKeys {
   readonly #mix: readonly CallName[]
   /** By client and key. */
   readonly #known = new Map<string, Known>()
-  /** The writes whose values a store has taken. */
+  /** The writes whose values a store has taken, also as a hint. From then on, clients may read them. */
   readonly #stored = new Set<Write>()
 
   constructor(world: DenseWorld, resolver: BucketProperties['resolver']) {
@@ -107,13 +107,13 @@ export class PlainKeys extends UnvotedKeys {
     super.noted(write)
     this.#standIns.wrote(write)
     this.#stamps?.noted(write)
+    if (write.record === undefined || bucketOf(usersKeyOf(write.key)) !== this.world.bucket) return
+    for (const version of live(decodeSiblings(write.record))) this.#stored.add(this.history.write(idOf(version))!)
   }
 
   override wrote(write: StoreWrite): void {
     super.wrote(write)
     this.#stamps?.wrote(write)
-    if (write.record === undefined) return
-    for (const version of live(decodeSiblings(write.record))) this.#stored.add(this.history.write(idOf(version))!)
   }
 
   protected idsIn(_key: Key, values: readonly string[]): number[] {

@@ -9,13 +9,13 @@ import { bucketOf, type Key, keyText, partitionOf, positionOf } from '../../mode
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { expiredVersions } from '../../model/mergeable/folded.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { hintKeyOf, hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
+import { hintKeyOf } from '../../model/repair/hint.ts'
 import { hasVersion, type Sibling, type Siblings, versionAt } from '../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { counterOf, type Dot } from '../../model/versions/version-vector.ts'
 import type { Machine, StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
-import { type DenseWorld, recordOn } from './dense-subject.ts'
+import { type DenseWorld, recordOn, usersKeyOf } from './dense-subject.ts'
 import { recordText, versionText } from './dense-trace.ts'
 
 /** A version that some store has taken. A touch makes further copies of it, with later stamps. */
@@ -78,8 +78,8 @@ export class ReplicaProof {
   /** Sees each write of any store, floors and hints included. */
   wrote(write: StoreWrite): void {
     if (write.key > floorsStart && write.key < floorsEnd) return this.#auditSoon(this.#byKey.keys())
-    const isHint = write.key > hintsStart && write.key < hintsEnd
-    const key = isHint ? keyOfHint(write.key) : write.key
+    const key = usersKeyOf(write.key)
+    const isHint = key !== write.key
     if (bucketOf(key) !== this.#world.bucket) return
     const [before, after] = [decodeSiblingsOrEmpty(write.before ?? noBytes), decodeSiblingsOrEmpty(write.record ?? noBytes)]
     const fresh = after.versions.filter(version => this.#track(key, version))

@@ -46,6 +46,10 @@ t.test('I1: a write waits behind a slow flush, and misses the snapshot of a disk
   t.strictSame(runDenseSeed({ seed: 602_693_478, kind: 'last-write-wins' }).violations, [])
 })
 
+t.test('I12: an unanswered set is read from its hint, deleted, and written again in time → allowed, as at an owner', async t => {
+  t.strictSame(runDenseSeed({ seed: 626_279_333, kind: 'plain' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
