@@ -74,6 +74,8 @@ export interface DenseScenario extends DenseSeed {
   readonly faults: readonly PlannedFault[]
   /** Share of the purges at which another owner that still has the tombstone is killed. */
   readonly purgeKillShare: number
+  /** Whether each value expires just before the eraser's next second, unless a touch renews it. */
+  readonly needsRenewals?: boolean
 }
 
 export function oneOf<T>(dice: Random, choices: readonly T[]): T {
@@ -135,6 +137,8 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   }
   const patience = random.fork('patience')
   if (isVoted && shape === 'three' && patience.next() < 0.15) return { ...scenario, ...drawPatientRivals(patience) }
+  if (kind === 'plain' && shape === 'three' && n === 3 && random.fork('renewals').next() < 0.2)
+    return { ...scenario, ...missedRenewals, periods: { ...scenario.periods, haste: 1, eraserMs: 20, graceMs: 1 } }
   const lateness = random.fork('late requests')
   return lateness.next() < 0.2 ? { ...scenario, ...drawLateRequests(lateness, scenario, names) } : scenario
 }
@@ -274,6 +278,14 @@ const missedWrites: LateRule = {
   lostShare: 1,
   heldMsMax: 0,
   awaits: undefined
+}
+
+/** Owners miss touches, and keys are soon left alone. With slow repair, the eraser is then the first to compare the owners. */
+const missedRenewals: Partial<DenseScenario> = {
+  needsRenewals: true,
+  rules: [{ ...missedWrites, kinds: ['replicate'], share: 0.4 }],
+  keys: 6,
+  keyMs: 100
 }
 
 /** One clock after the other runs ahead, and is corrected. */

@@ -51,7 +51,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
     this.#restShare = oneOf(dice, [0.03, 0.15, 0.3])
     this.#restingReadShare = oneOf(dice, [0, 0, 0.5])
     const briefMs = oneOf(dice, [20, 40, 80])
-    this.#ttlsMs = oneOf(dice, [
+    const ttlsMs = oneOf(dice, [
       [0],
       [0],
       [0, briefMs],
@@ -59,7 +59,8 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
       [briefMs, briefMs],
       [briefMs, 3 * briefMs]
     ])
-    this.#endsWithSeconds = dice.fork('seconds').next() < 0.5
+    this.#ttlsMs = scenario.needsRenewals === true ? [briefMs, briefMs] : ttlsMs
+    this.#endsWithSeconds = scenario.needsRenewals === true || dice.fork('seconds').next() < 0.5
     const offsetsMs = scenario.faults.flatMap(fault => (fault.kind === 'skew' ? fault.offsetMs : []))
     this.slackMs = 1 + Math.max(0, ...offsetsMs) - Math.min(0, ...offsetsMs)
   }

@@ -50,6 +50,11 @@ t.test('I12: an unanswered set is read from its hint, deleted, and written again
   t.strictSame(runDenseSeed({ seed: 626_279_333, kind: 'plain' }).violations, [])
 })
 
+t.test('I32: the owner that erases has missed a touch → it finds the renewal at another, and keeps the value', async t => {
+  const { violations, branches } = runDenseSeed({ seed: 19, kind: 'plain' })
+  t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
