@@ -287,7 +287,7 @@ t.test('adapters: an entry point → loads its framework and parts of the client
     const { inputs } = (await build({ entryPoints: [`build/api/adapters/${name}.js`], absWorkingDir: root, ...options })).metafile
     const loaded = Object.values(inputs).flatMap(({ imports }) => imports.map(({ path }) => path))
     const ofClients =
-      /^node:|^xxhash-wasm$|^build\/(?:model\/|api\/(?:adapters\/|client\/|[^/]+$))|(?:option-table|trace-context|real-time)\.js$/
+      /^node:|^xxhash-wasm$|^build\/(?:model\/|api\/(?:adapters\/|client\/|requests\/|[^/]+$))|(?:option-table|trace-context|real-time)\.js$/
     t.strictSame([...new Set(loaded.filter(path => !ofClients.test(path)))], wanted, name)
   }
 })
