@@ -173,7 +173,9 @@ class Run {
 
   #lose({ machine, key, snapshot }: Loss): void {
     this.#stranded.lose(machine, key)
-    if (snapshot !== undefined) this.#oldCopies.putBack(machine, snapshot)
+    if (snapshot === undefined) return
+    this.#oldCopies.putBack(machine, snapshot)
+    this.#rings.putBack(machine.name)
   }
 
   #clusterOf(scenario: Scenario, more: Partial<SimulationOptions> = {}): SimulatedCluster {

@@ -63,6 +63,11 @@ export class RingWatch {
     this.#lost.add(uid)
   }
 
+  /** The host's disk is put back. Its next ring lacks the members that came later, although they have not gone. */
+  putBack(name: string): void {
+    this.#voters.delete(name)
+  }
+
   /** Checks no further ring, as when an operator has accepted a loss. */
   end(): void {
     this.#isOver = true
@@ -101,14 +106,14 @@ export class RingWatch {
     const staleRead = this.checkReads?.(self, view)
     if (staleRead !== undefined) this.#report('I10', staleRead)
     if (isSame && before.terms === voter.terms) return
-    if (before?.self.uid === self.uid) this.#checkMembers(before, voter)
+    this.#checkMembers(before?.self.uid === self.uid ? before.view.hosts : [], voter)
     this.#checkPrepared(voter)
     const peers = [...this.#voters.values()].filter(each => each.voting === voting && this.#runs(each))
     for (const peer of peers) this.#vote(peer, peers)
   }
 
-  #checkMembers(before: Voter, { self, view }: Voter): void {
-    for (const { uid } of before.view.hosts) if (view.hosts.every(host => host.uid !== uid)) this.#gone.add(`${self.uid} ${uid}`)
+  #checkMembers(before: readonly HostView[], { self, view }: Voter): void {
+    for (const { uid } of before) if (view.hosts.every(host => host.uid !== uid)) this.#gone.add(`${self.uid} ${uid}`)
     const back = view.hosts.find(({ uid }) => this.#gone.has(`${self.uid} ${uid}`))
     if (back !== undefined) this.#report('I16', `${back.name} was gone, and is a member again at ${self.name}`)
   }
