@@ -1,4 +1,4 @@
-import { keptFreeBytes } from '../../model/load/high-water.ts'
+import { keptFreeBytes, movableBytesOf } from '../../model/load/high-water.ts'
 import type { Machine } from '../cluster/simulated-cluster.ts'
 import type { Operator } from './operator.ts'
 import type { Site } from './site.ts'
@@ -30,6 +30,8 @@ export async function watchDisks(operator: Operator): Promise<void> {
 export class Disks {
   /** The space above the mark. */
   readonly keptBytes: number
+  /** The part of that space which a move may use. */
+  readonly movableBytes: number
   readonly #bytes: number
   readonly #operator: Operator
 
@@ -38,6 +40,7 @@ export class Disks {
     const largest = Math.max(...partitionBytesOf(operator.site))
     this.#bytes = diskPartitions * largest
     this.keptBytes = keptFreeBytes(highWater, this.#bytes)
+    this.movableBytes = movableBytesOf({ bytes: this.#bytes, freeBytes: this.keptBytes, keptBytes: this.keptBytes })
   }
 
   /** @param roomBytes what stays free below the mark of each disk; negative: the disks are above it */

@@ -14,6 +14,8 @@ export interface ReadyMove {
   readonly text: string
   /** The hosts that it brings in. They do not run yet. */
   readonly newcomers: readonly string[]
+  /** The newcomer that replaces a dead host, and so may pass its mark. */
+  readonly needed?: string | undefined
   /** Undefined if the newcomers join by themselves as they start. */
   readonly begin?: (ignoresRoom: boolean) => Promise<unknown>
   /** Undefined if there is no command for that. */
@@ -55,8 +57,9 @@ const preparations: Readonly<Record<Move, Preparation>> = Object.freeze({
   async replace(operator, at, replaces) {
     const host = addNewcomer(operator, { asksFirst: true, zone: operator.site.zoneOf(replaces) })
     const { begin, takeBack } = planned(operator, at, [{ change: 'replace', host, replaces }])
-    if (operator.chance(0.3)) await loseMachines(operator, at, [replaces])
-    return { text: `replace ${replaces} ${host}`, newcomers: [host], begin, takeBack }
+    const isDead = operator.chance(0.3)
+    if (isDead) await loseMachines(operator, at, [replaces])
+    return { text: `replace ${replaces} ${host}`, newcomers: [host], needed: isDead ? host : undefined, begin, takeBack }
   },
   async weight(operator, at, host) {
     const { view } = await operator.site.describe(at)

@@ -87,7 +87,7 @@ class ShortMove {
   /** @returns the hosts that are short of room */
   #fillDisks(): readonly string[] {
     const { operator, shortage, ready, disks } = this.#parts
-    const { newcomers } = ready
+    const { newcomers, needed } = ready
     const all = [...this.#olds, ...newcomers]
     const little = tightBytes + resumingShare * disks.keptBytes
     const room = {
@@ -100,6 +100,7 @@ class ShortMove {
     const short = shortage === 'above' ? this.#olds : newcomers.length > 0 && operator.chance(0.6) ? newcomers : all
     if (short.length < all.length) disks.enlarge(without(all, short))
     disks.fill(short, room[shortage])
+    if (shortage === 'tight' && needed !== undefined) disks.fill([needed], tightBytes - disks.movableBytes)
     operator.site.wait(announceMs)
     return short
   }
