@@ -308,15 +308,18 @@ class Run {
   }
 
   #beginSlowScans(): void {
-    const { slowScans, fromMs } = this.#scenario
+    const { slowScans, fromMs, weather } = this.#scenario
     if (slowScans === undefined) return
     const cluster = this.#cluster
+    // Each lost message would delay a join by seconds.
+    cluster.network.setWeather(this.#healedWeather)
     cluster.simulation.run(fromMs / 2)
     // A join would miss the filler, which then had only the founder's copy.
     const isFormed = (): boolean =>
       this.#ringViews().flatMap(({ hosts }) => hosts.filter(({ standing }) => standing === 'up')).length === this.#names().length
     if (!cluster.simulation.runUntil(isFormed, fromMs / 2))
       this.#check.report('I16', undefined, 'the cluster does not form in time')
+    cluster.network.setWeather(weather)
     placeFiller(cluster, this.#ringViews(), slowScans)
     for (const atMs of slowScans.killsMs)
       cluster.simulation.at(atMs, () => {
