@@ -179,7 +179,11 @@ class SlowRun {
     } else {
       const host = this.#spare.name
       cluster.arrive(host)
-      await world.insist(`replace ${ill}`, () => store.admin('plan.stage', { change: 'replace', host, replaces: ill }))
+      await world.insist(`replace ${ill}`, async () => {
+        // An attempt without an answer may have staged it, and a second one would be refused.
+        const { plan } = await store.admin('plan', { brief: true })
+        return plan ?? store.admin('plan.stage', { change: 'replace', host, replaces: ill })
+      })
       await world.insist('commit', () => store.admin('plan.commit', {}))
     }
     await settle(world, this.#operator, ill)
