@@ -156,6 +156,8 @@ export class GroupServer {
 
   /** Handles a request for changes, a renewal or a leave. @param silent see `RelayPorts.takeOver` */
   pull(pull: MemberPull, silent?: ThreadAddress): void {
+    // Without the record, this host would tell a member that it has lost its keys.
+    if (!this.#isInRing) this.end()
     if (this.hasEnded) return this.#ports.reply(pull.replyTo, this.session.fault ?? closed)
     this.#silent = silent ?? this.#silent
     if (this.#use !== 'active' || this.#held.length > 0) {
