@@ -1,9 +1,10 @@
-// test: slow, seconds 300
+// test: slow, own process, seconds 600
 import t from 'tap'
 import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { actKinds } from '../../simulation/operator/act.ts'
 import { runScenario, runWithOperator } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
+import { run, TestTerminal } from '../cli/test-terminal.ts'
 
 t.test('I16: a disk is put back to the time before a newcomer came → that newcomer does not count as gone', async t => {
   const scenario = drawScenario({ seed: 908_532_460, minutes: 0.25, threads: 5, faults: faultKinds })
@@ -21,3 +22,22 @@ t.test('I57: the successor of a dead host has no room for a partition, even abov
   t.strictSame(violations, [])
   t.ok(/^gone for good: h10\nreplace h10 h16, with the shortage tight$.*^refused: /ms.test(steps.join('\n')), steps.join('\n'))
 })
+
+const commands = {
+  'I42: the host of a group has left the ring, and gets the renewal of a long call → the key stays with its consumer':
+    '--consumers --seed 886528788 --data-threads 4 --placement teams',
+  'I43: a group moves while its former host lends a new change → the second delivery is marked':
+    '--slow-hosts --seed 875087688 --data-threads 2',
+  'I43: all hosts restart, and the consumers of a group come back to different ones → repetitions are marked':
+    '--consumers --seed 886528710 --data-threads 4 --placement teams',
+  'I38: a hanging disk holds back the answer to a staged change → the operator commits it':
+    '--slow-hosts --seed 875087683 --data-threads 8',
+  'I16: slow scans, and links that lose messages → the cluster forms before it gets the filler':
+    '--slow-scans --hosts 3 --minutes 0.25 --pause 400 --seed 743452457 --data-threads 6'
+}
+
+for (const [name, words] of Object.entries(commands))
+  t.test(name, async t => {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, 'simulate', ...words.split(' ')), 0, terminal.out)
+  })

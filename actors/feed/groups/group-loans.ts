@@ -84,7 +84,7 @@ export class GroupLoans {
   #afterGap: ChangesPulled | undefined = undefined
   /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
   #gap: Notice | undefined = undefined
-  /** Until this time, changes may also have come from another host. */
+  /** Changes that arrive until this time may also have come from another host. */
   #repeatsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: GroupLoansPorts) {
@@ -199,7 +199,8 @@ export class GroupLoans {
     }
     const part = this.#progress.add(pulled)
     if (part.gap !== undefined) this.#backlog.forgetClosed()
-    for (const change of pulled.changes) this.#backlog.add(change, part)
+    const mayRepeat = this.#ports.now() < this.#repeatsUntilMs
+    for (const change of pulled.changes) this.#backlog.add(change, part, mayRepeat || change.isRepeated)
     if (part.gap !== undefined) {
       this.#gap = part.gap
       for (const member of this.#members.values()) member.due = { gap: part.gap }
@@ -231,7 +232,6 @@ export class GroupLoans {
     member.isOvertaken = false
     if (lent.length > 0) this.#noteWork(member)
     member.isNew = false
-    if (member.heardMs < this.#repeatsUntilMs) for (const delivery of lent) delivery.isRepeated = true
     const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
     const { position } = this
     const { number } = member
@@ -249,7 +249,9 @@ export class GroupLoans {
   /** Ends the leases and pauses that are over. */
   tick(): void {
     const nowMs = this.#ports.now()
+    const awaited = this.#awaited.size
     for (const [name, untilMs] of this.#awaited) if (untilMs <= nowMs) this.#awaited.delete(name)
+    if (this.#awaited.size < awaited) this.#expectRepeats()
     for (const [name, member] of this.#members) {
       if (nowMs - member.heardMs < leaseMs) continue
       this.#members.delete(name)
@@ -332,7 +334,16 @@ export class GroupLoans {
     if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply
-    if (lastReply !== 0 && !isHeld) this.#repeatsUntilMs = member.heardMs + leaseMs
+    if (lastReply !== 0 || isHeld) this.#expectRepeats()
+  }
+
+  /**
+   * Another host may have served a member until now, also with changes that are younger than this feed. Those wait here already,
+   * or are about to arrive.
+   */
+  #expectRepeats(): void {
+    this.#repeatsUntilMs = this.#ports.now() + leaseMs
+    this.#backlog.markRepeated()
   }
 
   #takeHandled(loan: Loan, handled: number): void {

@@ -352,6 +352,26 @@ t.test('feed group: a skipped expiry is read again after its purge → it stays 
   t.same([group.hasNews('one'), group.position], [false, 'p2'])
 })
 
+t.test('feed group: the wait for a member of another host ends → what that host may have lent is marked as repeated', async t => {
+  for (const ending of ['asks', 'renews', 'leaves', 'dies'] as const) {
+    const { group, feed, member, pass } = rig()
+    const [moved, other] = [member('moved', 7), member('other')]
+    group.await(['moved'], leaseMs)
+    feed(['a1'])
+    if (ending === 'asks') group.asks(moved.share({ report: keysReport(['a1'], []) }))
+    if (ending === 'renews') group.renews(moved.share(), { ...keysReport(['a1'], []), keeps: 0 })
+    if (ending === 'leaves') group.leaves(moved.share({ report: keysReport(['a1'], []) }), 1)
+    if (ending === 'dies') pass(leaseMs)
+    pass(leaseMs - 1)
+    feed(['b1'])
+    pass(1)
+    feed(['c1'])
+    group.asks(other.share())
+    const marks = group.give('other', 1).changes.map(change => [valueOf(change), change.isRepeated])
+    t.same(Object.fromEntries(marks), { a1: true, b1: true, c1: false }, ending)
+  }
+})
+
 t.test('feed group: large changes are not confirmed → the group stops reading at 16 MB', async t => {
   const { group } = rig()
   const siblings = Buffer.alloc(128 * 1024)
