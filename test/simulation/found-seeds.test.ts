@@ -26,6 +26,8 @@ t.test('I57: the successor of a dead host has no room for a partition, even abov
 const commands = {
   'I42: the host of a group has left the ring, and gets the renewal of a long call → the key stays with its consumer':
     '--consumers --seed 886528788 --data-threads 4 --placement teams',
+  'I42: all hosts start, and none can read the record of a group yet → only one serves it':
+    '--consumers --seed 607041999 --data-threads 3 --placement teams',
   'I43: a group moves while its former host lends a new change → the second delivery is marked':
     '--slow-hosts --seed 875087688 --data-threads 2',
   'I43: all hosts restart, and the consumers of a group come back to different ones → repetitions are marked':

@@ -1,6 +1,6 @@
 // test: slow
 import t from 'tap'
-import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, feedServerOf, leaseMs, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
@@ -156,6 +156,18 @@ t.test('groups: the stored position is out of reach → a new consumer is refuse
   const { cluster, consumer } = clusterWithGroup(6)
   for (const host of ['h1', 'h2']) cluster.kill(host, false)
   fits(t, consumer('h3').send('h3'), { kind: 'refused', fault: { code: 'unavailable' } })
+})
+
+t.test('groups: a host starts alone → it waits a lease for the stored position, and then serves a running consumer', async t => {
+  const { cluster, consumer } = clusterWithGroup(6)
+  const running = consumer('h3')
+  running.drain()
+  for (const { name } of cluster.machines) cluster.stop(name)
+  cluster.start('h3')
+  cluster.clock.advance(2_000)
+  fits(t, running.send('h3'), { kind: 'refused', fault: { code: 'unavailable', detail: /positions of groups cannot be read/ } })
+  cluster.clock.advance(leaseMs)
+  fits(t, running.send('h3'), { kind: 'changes-pulled' })
 })
 
 t.test('groups: lag, reset and removal → they work at any host, and a reset reaches running consumers', async t => {

@@ -202,6 +202,11 @@ export class GroupServer {
     return hostNamed(this.#ports.feeds.view(), hostOf(this.#ports.records.thread)) !== undefined
   }
 
+  /** Hosts that start together cannot read the record at first. Each would then serve the members that happen to reach it. */
+  get #needsRecord(): boolean {
+    return this.#state === 'new' && this.#ports.feeds.now() < this.#ports.startedMs + leaseMs
+  }
+
   get #use(): Use {
     if (this.#state === 'new') return 'new'
     const silentMs = this.#ports.feeds.now() - this.#askedMs
@@ -316,6 +321,10 @@ export class GroupServer {
   /** @param run the run before the read, and its `position` at that time */
   #onRead(found: FoundGroup | Fault, run: Run, position: string): void {
     if (this.hasEnded) return
+    if (isFault(found) && this.#needsRecord) {
+      this.#ports.failed(this.#name, found, true)
+      return this.end(found)
+    }
     this.#follow(isFault(found) ? 'unknown' : (found.record ?? 'none'))
     if (this.hasEnded) return
     if (isFault(found)) return this.#onSynced(found)
