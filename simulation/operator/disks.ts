@@ -44,7 +44,7 @@ export class Disks {
   }
 
   /** @param roomBytes what stays free below the mark of each disk; negative: the disks are above it */
-  fill(hosts: readonly string[], roomBytes: number): void {
+  fillUp(hosts: readonly string[], roomBytes: number): void {
     const { site, ports } = this.#operator
     ports.say(`the disks of ${hosts.join(', ')} have ${Math.round(roomBytes)} bytes left below their marks`)
     for (const host of hosts) {

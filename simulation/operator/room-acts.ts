@@ -99,8 +99,8 @@ class ShortMove {
     }
     const short = shortage === 'above' ? this.#olds : newcomers.length > 0 && operator.chance(0.6) ? newcomers : all
     if (short.length < all.length) disks.enlarge(without(all, short))
-    disks.fill(short, room[shortage])
-    if (shortage === 'tight' && needed !== undefined) disks.fill([needed], tightBytes - disks.movableBytes)
+    disks.fillUp(short, room[shortage])
+    if (shortage === 'tight' && needed !== undefined) disks.fillUp([needed], tightBytes - disks.movableBytes)
     operator.site.wait(announceMs)
     return short
   }
@@ -141,7 +141,7 @@ class ShortMove {
     const grown = (): string[] => running.filter((host, index) => bytesOf(host) > before[index]! + tightBytes)
     // A weight may move nothing.
     if (!cluster.simulation.runUntil(() => grown().length > 0, 3 * noticeMs, 2)) return
-    disks.fill(operator.chance(0.5) ? grown() : running, -disks.keptBytes * pick([0.1, 0.55], operator.dice))
+    disks.fillUp(operator.chance(0.5) ? grown() : running, -disks.keptBytes * pick([0.1, 0.55], operator.dice))
   }
 
   /** Probes until the move is over and writes work, or health keeps naming a lack of room. @returns those reasons, if any */
