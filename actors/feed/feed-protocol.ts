@@ -97,6 +97,10 @@ export interface Change {
   readonly attempt?: number | undefined
 }
 
+export function asRepeated(change: Change): Change {
+  return change.isRepeated ? change : { ...change, isRepeated: true }
+}
+
 export interface ChangesPulled {
   readonly kind: 'changes-pulled'
   /**

@@ -103,7 +103,6 @@ export class FeedSession {
   readonly #ports: FeedPorts
   readonly #start: FeedStart
   readonly #bucket: string
-  readonly #startedMs: number
   readonly #delivered: DeliveredChanges
   readonly #comparisons: OwnerComparisons
   #run: Run
@@ -112,6 +111,8 @@ export class FeedSession {
   /** Whether the consumer has its first position. */
   #hasPosition: boolean
   #hasEnded = false
+  /** The consumer may have got the changes up to this time in another way. */
+  #repeatsToMs: number | undefined
   /** Called once, as soon as there are changes. */
   #onNews: (() => void) | undefined = undefined
 
@@ -119,7 +120,7 @@ export class FeedSession {
     this.#start = start
     this.#ports = ports
     this.#bucket = bucketOf(start.prefix)
-    this.#startedMs = ports.now()
+    this.#repeatsToMs = start.mayRepeat === true ? ports.now() + graceMs : undefined
     this.#hasPosition = start.from !== undefined
     this.#delivered = new DeliveredChanges(start.from, {
       now: () => ports.now(),
@@ -129,7 +130,7 @@ export class FeedSession {
       isForeign: vnode => ports.view().others?.some(({ hosts }) => hosts.some(({ uid }) => uid === uidOf(vnode))) === true
     })
     this.#comparisons = new OwnerComparisons(ports)
-    this.#ring = { view: ports.view(), sinceMs: this.#startedMs }
+    this.#ring = { view: ports.view(), sinceMs: ports.now() }
     this.#run = this.#runFrom(start.from, start.isFirst ? firstPlace : undefined)
     this.follow(ports.view())
   }
@@ -165,6 +166,12 @@ export class FeedSession {
   /** Delivers the present state of each key once more, as a repeated change. Positions do not wait for these changes. */
   again(keys: readonly Key[]): void {
     if (!this.#hasEnded) for (const key of keys) this.#run.keys.again(key)
+  }
+
+  /** Marks the changes that were made up to this time as repeated, however long it takes to deliver them. */
+  expectRepeats(toMs: number): void {
+    this.#repeatsToMs = toMs
+    this.#run.queue.markRepeated()
   }
 
   end(): void {
@@ -314,7 +321,7 @@ export class FeedSession {
   }
 
   #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void {
-    const mayPredate = this.#start.mayRepeat === true && changedMs !== undefined && changedMs <= this.#startedMs + graceMs
+    const mayPredate = this.#repeatsToMs !== undefined && changedMs !== undefined && changedMs <= this.#repeatsToMs
     this.#delivered.remember(key, shown)
     this.#run.lone.delivered(key, Math.min(this.#n, this.#ring.view.hosts.length))
     this.#run.queue.add({ key, op: shown.op, siblings: shown.record, isRepeated: isRepeated || mayPredate }, shown.state)

@@ -24,6 +24,7 @@ async function rig(seed: number) {
   const host = meetingPlace(views.get('h1')!.hosts, 'g')!.name
   const witness = host === 'h1' ? 'h2' : 'h1'
   const calls: string[] = []
+  const unmarkedRepeats: string[] = []
 
   const until = async (holds: () => boolean, limitMs = 60_000): Promise<void> => {
     for (const endMs = clock.now() + limitMs; !holds(); simulation.run(clock.now() + stepMs)) {
@@ -66,8 +67,9 @@ async function rig(seed: number) {
     await run(feed.ready())
     let isStopped = false
     const loop = async (): Promise<void> => {
-      for await (const { key, value, attempt } of feed) {
+      for await (const { key, value, attempt, repeated } of feed) {
         const call = `${key}${value}${attempt === 1 ? '' : `#${attempt}`}`
+        if (!repeated && calls.includes(`(${call}`)) unmarkedRepeats.push(call)
         calls.push(`(${call}`)
         await pause(clock, handle(call))
         calls.push(`${call})`)
@@ -86,7 +88,7 @@ async function rig(seed: number) {
   }
   const set = (key: string, value: number) => run(operator.bucket.set(key, value))
   const wait = (ms: number) => run(pause(clock, ms))
-  return { cluster, host, witness, calls, until, wait, set, order, status, consume }
+  return { cluster, host, witness, calls, unmarkedRepeats, until, wait, set, order, status, consume }
 }
 
 /** The first call of all takes this long, and later ones no time. */
@@ -118,6 +120,24 @@ t.test('loans: the host of a group stops or dies during a long call, and returns
       ends
     )
   }
+})
+
+t.test('loans: the host of a group freezes briefly, and another serves meanwhile → what the first repeats is marked', async t => {
+  const { cluster, host, calls, unmarkedRepeats, until, wait, set, consume } = await rig(8)
+  const stop = await consume('one', slowOnce(3_400))
+  await set('a', 1)
+  await until(() => calls.length > 0)
+  await set('b', 1)
+  await wait(500)
+  cluster.host(host).pause()
+  await until(() => calls.includes('b1)'))
+  await stop()
+  cluster.host(host).resume()
+  await wait(500)
+  await consume('next', () => 0)
+  await wait(15_000)
+  t.ok(calls.filter(call => call === '(b1').length > 1, calls.join())
+  t.same(unmarkedRepeats, [])
 })
 
 t.test('loans: consumers disagree on the host of their group → one host serves both, and each change comes once', async t => {

@@ -32,6 +32,7 @@ function clusterWithGroup(seed: number, hosts = 3) {
   const consumer = (host: string, group = 'g') => {
     const share = { group, member: `m${++count}`, seen: 0 }
     let since = ''
+    const unmarked: string[] = []
     const send = (at: string, more = {}): ChangesPulled =>
       ask(at, { kind: 'pull-changes', bucket: 'b', prefix: '', since, waitMs: 1_500, share: { ...share, ...more } })
     const pull = (at = host): string[] => {
@@ -39,6 +40,7 @@ function clusterWithGroup(seed: number, hosts = 3) {
       if (pulled.kind !== 'changes-pulled') throw new Error(JSON.stringify(pulled))
       ;[since, share.seen] = [pulled.position, pulled.number!]
       const keys = pulled.changes.map(({ key }) => key.slice(2))
+      unmarked.push(...keys.filter((_, index) => !pulled.changes[index]!.isRepeated))
       return [...(pulled.gap === undefined ? [] : ['(gap)']), ...keys, ...(pulled.isCurrent ? ['(current)'] : [])]
     }
     const drain = (): string[] => {
@@ -51,7 +53,7 @@ function clusterWithGroup(seed: number, hosts = 3) {
       const first = pull()
       return first.length > 0 ? first : pull()
     }
-    return { send, pull, next, drain, leave: (leavesAfter = wholeReply) => send(host, { leavesAfter }) }
+    return { send, pull, next, drain, unmarked, leave: (leavesAfter = wholeReply) => send(host, { leavesAfter }) }
   }
   const put = (...keys: string[]): void => {
     for (const key of keys) client.put('h1', keyOfText('b', key), 'x')
@@ -168,6 +170,32 @@ t.test('groups: a host starts alone → it waits a lease for the stored position
   fits(t, running.send('h3'), { kind: 'refused', fault: { code: 'unavailable', detail: /positions of groups cannot be read/ } })
   cluster.clock.advance(leaseMs)
   fits(t, running.send('h3'), { kind: 'changes-pulled' })
+})
+
+t.test('groups: a consumer comes from a host that could not store its position → all of a long backlog is marked', async t => {
+  const { cluster, consumer, put } = clusterWithGroup(6)
+  // With long keys, the backlog is more than a host reads ahead.
+  const keys = Array.from({ length: 3_000 }, (_, at) => String(at).padStart(250, 'k'))
+  put(...'abcdefghijklmnopqrstuvwxyz'.split(''))
+  const earlier = consumer('h1')
+  earlier.drain()
+  earlier.leave()
+  cluster.clock.advance(3_000)
+  put(...keys)
+  cluster.clock.advance(3_000)
+  for (const host of ['h2', 'h3']) cluster.stop(host)
+  const running = consumer('h1')
+  t.equal(running.drain().length, keys.length)
+  cluster.kill('h1', false)
+  for (const host of ['h2', 'h3']) cluster.start(host)
+  cluster.clock.advance(20_000)
+  running.unmarked.length = 0
+  const again = new Set<string>()
+  for (let pulls = 0; pulls < 200 && again.size < keys.length; pulls++) {
+    for (const key of running.pull('h2')) again.add(key)
+    cluster.clock.advance(1_000)
+  }
+  t.same([again.size, running.unmarked.length], [keys.length, 0])
 })
 
 t.test('groups: lag, reset and removal → they work at any host, and a reset reaches running consumers', async t => {

@@ -138,7 +138,7 @@ export class GroupBacklog {
     for (const { waiting } of this.#lines.values()) for (const delivery of waiting) delivery.isRepeated = true
   }
 
-  add(change: Change, part: Part, isRepeated: boolean): void {
+  add(change: Change, part: Part): void {
     const { key } = change
     const isHandled = this.#progress.recognize(change) && !this.#lines.has(key)
     const line = this.#lineOf(key)
@@ -156,7 +156,8 @@ export class GroupBacklog {
       // A pending key comes twice if the position has not passed it.
       this.#detach(last)
       last.part = part
-    } else line.waiting.push({ key, change, turn: ++this.#turns, part, isRepeated, isRepair: false, isDone: false })
+    } else
+      line.waiting.push({ key, change, turn: ++this.#turns, part, isRepeated: change.isRepeated, isRepair: false, isDone: false })
     const keptMax = Math.max(1, Math.min(waitingMax, waitingBytesMax / change.siblings.length))
     while (line.waiting.length > keptMax) this.#detach(line.waiting.shift()!)
     this.#place(line)

@@ -1,6 +1,14 @@
 import { assert } from '../../../model/assertion.ts'
 import type { Key } from '../../../model/key.ts'
-import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from '../feed-protocol.ts'
+import {
+  asRepeated,
+  type ChangesPulled,
+  type FeedShare,
+  leaseMs,
+  lentChangesMax,
+  type MemberReport,
+  wholeReply
+} from '../feed-protocol.ts'
 import { type BacklogPorts, type Delivery, GroupBacklog, lentByOtherHost } from './group-backlog.ts'
 import { GroupProgress, type Notice, type Notices } from './group-progress.ts'
 import type { GroupPlace } from './group-records.ts'
@@ -56,6 +64,8 @@ export interface GroupLoansPorts extends BacklogPorts {
   now(): number
   /** The number after which the replies to a new member are counted. */
   firstNumber(): number
+  /** See `FeedSession.expectRepeats`. */
+  expectRepeats(toMs: number): void
 }
 
 /** Where a group begins. */
@@ -84,8 +94,6 @@ export class GroupLoans {
   #afterGap: ChangesPulled | undefined = undefined
   /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
   #gap: Notice | undefined = undefined
-  /** Changes that arrive until this time may also have come from another host. */
-  #repeatsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: GroupLoansPorts) {
     this.#ports = ports
@@ -152,6 +160,13 @@ export class GroupLoans {
     for (const name of names) if (!this.#members.has(name)) this.#awaited.set(name, untilMs)
   }
 
+  /** Another host may have served members until now. A lease more allows for changes of which this host hears late. */
+  expectRepeats(): void {
+    this.#ports.expectRepeats(this.#ports.now() + leaseMs)
+    this.#afterGap &&= { ...this.#afterGap, changes: this.#afterGap.changes.map(asRepeated) }
+    this.#backlog.markRepeated()
+  }
+
   /**
    * Handles a member's request for changes, which ends its loan.
    * @returns whether the member has worked on keys that it did not hold. The record must be stored before it gets a reply.
@@ -199,8 +214,7 @@ export class GroupLoans {
     }
     const part = this.#progress.add(pulled)
     if (part.gap !== undefined) this.#backlog.forgetClosed()
-    const mayRepeat = this.#ports.now() < this.#repeatsUntilMs
-    for (const change of pulled.changes) this.#backlog.add(change, part, mayRepeat || change.isRepeated)
+    for (const change of pulled.changes) this.#backlog.add(change, part)
     if (part.gap !== undefined) {
       this.#gap = part.gap
       for (const member of this.#members.values()) member.due = { gap: part.gap }
@@ -251,7 +265,7 @@ export class GroupLoans {
     const nowMs = this.#ports.now()
     const awaited = this.#awaited.size
     for (const [name, untilMs] of this.#awaited) if (untilMs <= nowMs) this.#awaited.delete(name)
-    if (this.#awaited.size < awaited) this.#expectRepeats()
+    if (this.#awaited.size < awaited) this.expectRepeats()
     for (const [name, member] of this.#members) {
       if (nowMs - member.heardMs < leaseMs) continue
       this.#members.delete(name)
@@ -331,19 +345,10 @@ export class GroupLoans {
     const isHeld = this.#awaited.has(name)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
+    else if (lastReply !== 0 || isHeld) this.expectRepeats()
     if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply
-    if (lastReply !== 0 || isHeld) this.#expectRepeats()
-  }
-
-  /**
-   * Another host may have served a member until now, also with changes that are younger than this feed. Those wait here already,
-   * or are about to arrive.
-   */
-  #expectRepeats(): void {
-    this.#repeatsUntilMs = this.#ports.now() + leaseMs
-    this.#backlog.markRepeated()
   }
 
   #takeHandled(loan: Loan, handled: number): void {

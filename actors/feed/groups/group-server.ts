@@ -68,6 +68,8 @@ interface Run {
   readonly group: GroupLoans
   /** Until this time, the run may not have caught up with what an earlier one delivered. */
   readonly repeatsUntilMs: number
+  /** The `savedMs` of the record at which it began. */
+  readonly recordMs: number | undefined
   anchor: Anchor
   isAwaiting: boolean
   /** The `generation` of the stored record; undefined until the group is known to have one. */
@@ -231,13 +233,14 @@ export class GroupServer {
         wallMs: feeds.wallMs,
         firstNumber: () => Math.floor(random() * firstNumberMax),
         again: keys => session.again(keys),
+        expectRepeats: toMs => session.expectRepeats(toMs),
         keepsPending: () => this.#run.resetId !== undefined && keepsPendingKeys(feeds.view()),
         failed: (failure, isStored) => attemptFailed(this.#name, failure, isStored)
       }
     )
     const repeatsUntilMs = mayRepeat ? feeds.now() + leaseMs : 0
-    const resetId = record?.generation
-    return { session, group, repeatsUntilMs, anchor: anchor ?? 'none', isAwaiting: false, resetId, saved: undefined }
+    const [resetId, recordMs] = [record?.generation, record?.savedMs]
+    return { session, group, repeatsUntilMs, recordMs, anchor: anchor ?? 'none', isAwaiting: false, resetId, saved: undefined }
   }
 
   /** A position that is of no use here, such as `sinceGap`, leads to a gap. If no position would do, the feed ends. */
@@ -361,6 +364,8 @@ export class GroupServer {
     if (isMoveDenied(facts)) this.#ports.moveDenied(this.#name, facts.first?.caller?.user)
     if (decision.kind === 'start-over') this.#startOver(record)
     if (decision.kind === 'begin') this.#begin(decision, record)
+    // Another host has served the group during this run, for example while this one was frozen.
+    if (facts.writer === 'former' && record?.savedMs !== this.#run.recordMs) this.#run.group.expectRepeats()
     for (const pull of this.#held.splice(0)) this.#admit(pull)
     this.#sync.cover()
   }

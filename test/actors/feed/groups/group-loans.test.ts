@@ -27,6 +27,7 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
   let parts = 0
   let firstNumber = 0
   const reads: Key[] = []
+  const repeatsToMs: number[] = []
   const group = new GroupLoans(
     { bucket: 'b', since: 'p0', ...start },
     {
@@ -34,6 +35,7 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
       wallMs: () => nowMs,
       firstNumber: () => (firstNumber += 1_000_000),
       again: keys => reads.push(...keys),
+      expectRepeats: toMs => repeatsToMs.push(toMs),
       keepsPending: () => keepsPending,
       failed() {}
     }
@@ -61,7 +63,7 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
     }
   }
   const pending = (): string[] => (group.kept().pending ?? []).map(({ key }) => key)
-  return { group, feed, pass, member, pending, takeReads: () => reads.splice(0).map(key => key.slice(2)) }
+  return { group, feed, pass, member, pending, repeatsToMs, takeReads: () => reads.splice(0).map(key => key.slice(2)) }
 }
 
 const keysReport = (handled: string[], begun: string[], isLate = false) => ({
@@ -354,7 +356,7 @@ t.test('feed group: a skipped expiry is read again after its purge → it stays 
 
 t.test('feed group: the wait for a member of another host ends → what that host may have lent is marked as repeated', async t => {
   for (const ending of ['asks', 'renews', 'leaves', 'dies'] as const) {
-    const { group, feed, member, pass } = rig()
+    const { group, feed, member, pass, repeatsToMs } = rig()
     const [moved, other] = [member('moved', 7), member('other')]
     group.await(['moved'], leaseMs)
     feed(['a1'])
@@ -362,14 +364,21 @@ t.test('feed group: the wait for a member of another host ends → what that hos
     if (ending === 'renews') group.renews(moved.share(), { ...keysReport(['a1'], []), keeps: 0 })
     if (ending === 'leaves') group.leaves(moved.share({ report: keysReport(['a1'], []) }), 1)
     if (ending === 'dies') pass(leaseMs)
-    pass(leaseMs - 1)
+    t.same(repeatsToMs, [ending === 'dies' ? 2 * leaseMs : leaseMs], ending)
+    pass(leaseMs)
     feed(['b1'])
-    pass(1)
-    feed(['c1'])
     group.asks(other.share())
     const marks = group.give('other', 1).changes.map(change => [valueOf(change), change.isRepeated])
-    t.same(Object.fromEntries(marks), { a1: true, b1: true, c1: false }, ending)
+    t.same(Object.fromEntries(marks), { a1: true, b1: false }, ending)
   }
+})
+
+t.test('feed group: a member reports after a reset → new changes are not marked as repeated', async t => {
+  const { group, feed, member, repeatsToMs } = rig()
+  group.await(['own'], leaseMs, true)
+  feed(['a1'])
+  group.asks(member('own', 7).share())
+  t.same([repeatsToMs, group.give('own', 1).changes.map(change => change.isRepeated)], [[], [false]])
 })
 
 t.test('feed group: large changes are not confirmed → the group stops reading at 16 MB', async t => {
