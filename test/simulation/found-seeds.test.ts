@@ -28,6 +28,10 @@ const commands = {
     '--consumers --seed 886528788 --data-threads 4 --placement teams',
   'I42: all hosts start, and none can read the record of a group yet → only one serves it':
     '--consumers --seed 607041999 --data-threads 3 --placement teams',
+  'I42: a host takes a group over, and waits while the former one lends newer values → it skips the older ones':
+    '--consumers --seed 657156638 --data-threads 8 --placement teams',
+  'I42: a consumer joins while no quorum answers, and a returning host takes the group → it keeps its key':
+    '--consumers --seed 657156662 --data-threads 8 --placement teams',
   'I43: a group moves while its former host lends a new change → the second delivery is marked':
     '--slow-hosts --seed 875087688 --data-threads 2',
   'I43: all hosts restart, and the consumers of a group come back to different ones → repetitions are marked':

@@ -133,9 +133,12 @@ export class GroupBacklog {
     this.#closed.clear()
   }
 
-  /** Marks all changes that wait as repeated. */
+  /** Another host may have lent the changes that wait. Only the latest of each key stays, since an earlier one would undo it. */
   markRepeated(): void {
-    for (const { waiting } of this.#lines.values()) for (const delivery of waiting) delivery.isRepeated = true
+    for (const line of this.#lines.values()) {
+      this.#dropReplaced(line)
+      for (const delivery of line.waiting) delivery.isRepeated = true
+    }
   }
 
   add(change: Change, part: Part): void {

@@ -94,6 +94,7 @@ export class GroupLoans {
   #afterGap: ChangesPulled | undefined = undefined
   /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
   #gap: Notice | undefined = undefined
+  #hasLent = false
 
   constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: GroupLoansPorts) {
     this.#ports = ports
@@ -245,6 +246,7 @@ export class GroupLoans {
     member.number = member.lastNumber
     member.isOvertaken = false
     if (lent.length > 0) this.#noteWork(member)
+    this.#hasLent ||= lent.length > 0
     member.isNew = false
     const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
     const { position } = this
@@ -340,13 +342,15 @@ export class GroupLoans {
   }
 
   /** Takes over a loan from another host. It still holds only if nothing was lent here while the member had it. */
-  #adopt(name: string, member: Member, lastReply: number, { handled, keys }: MemberReport): void {
+  #adopt(name: string, member: Member, lastReply: number, { handled, keeps, keys }: MemberReport): void {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
-    const isHeld = this.#awaited.has(name)
+    const isAwaited = this.#awaited.has(name)
+    // A host that could not store the record has members that no other awaits. Their keys may have had two holders.
+    const isHeld = isAwaited || (!this.#hasLent && keeps !== undefined && keys?.isLate === false)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
     else if (lastReply !== 0 || isHeld) this.expectRepeats()
-    if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
+    if (isHeld && (!isAwaited || keys?.isLate === true)) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply
   }

@@ -300,7 +300,9 @@ t.test('feed group: an awaited member renews without its keys → all keys wait 
 })
 
 t.test('feed group: a member reports keys that no host has kept for it → they are read again', async t => {
-  const { member, takeReads } = rig()
+  const { feed, member, takeReads } = rig()
+  feed(['b1'])
+  member('other').ask()
   const late = member('late', 7)
   t.equal(late.renew(0, 1, { report: keysReport([], ['a1']) }), false)
   t.same([takeReads(), late.ask({ report: keysReport(['a1'], []) }), takeReads()], [[], [], ['a']])
@@ -372,6 +374,25 @@ t.test('feed group: the wait for a member of another host ends → what that hos
     t.same(Object.fromEntries(marks), { a1: true, b1: false }, ending)
   }
 })
+
+t.test('feed group: a key changes during the wait for a member of another host → only its latest value is lent', async t => {
+  const { group, feed, member } = rig()
+  group.await(['moved'], leaseMs)
+  feed(['a1', 'b1', 'a2'])
+  group.asks(member('moved', 7).share())
+  t.same(group.give('moved', 1).changes.map(valueOf), ['a2', 'b1'])
+})
+
+t.test(
+  'feed group: a member that no record names renews before anything is lent → it holds its key, which is read again',
+  async t => {
+    const { feed, member, takeReads } = rig()
+    const [stranger, other] = [member('stranger', 7), member('other')]
+    t.same([stranger.renew(0, 1, { report: keysReport([], ['a1']) }), takeReads()], [true, ['a']])
+    feed(['a2'])
+    t.same([other.ask(), stranger.ask({ report: keysReport(['a1'], []) })], [[], ['a2']])
+  }
+)
 
 t.test('feed group: a member reports after a reset → new changes are not marked as repeated', async t => {
   const { group, feed, member, repeatsToMs } = rig()
