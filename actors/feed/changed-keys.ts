@@ -11,8 +11,8 @@ import type { OpenNote } from './feed-source.ts'
 
 /** Where the results go. */
 export interface KeySink {
-  /** @param changedMs when the key changed, as far as is known; undefined if that was after the feed began */
-  deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void
+  /** @param changedMs when the key changed, as far as is known */
+  deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number): void
   /** Called after the delivery that makes a note done. */
   done(note: OpenNote): void
   /** See `FeedLeads.cover`. */
@@ -100,13 +100,13 @@ export class ChangedKeys {
   }
 
   /** @returns false if the record may be older than what the consumer has, or may lack some of it */
-  #takeRecord({ noted: { key }, mintedAfterMs, wallMs }: OpenNote, record: Uint8Array): boolean {
+  #takeRecord({ noted: { key }, changedMs, mintedAfterMs, wallMs }: OpenNote, record: Uint8Array): boolean {
     if (mintedAfterMs < this.#delivered.sinceMs) return false
     const shown = shownAt(record, Math.max(wallMs, this.#ports.wallMs()))
     const relation = this.#delivered.relationOf(key, shown)
     if (relation === 'concurrent') return false
     if (relation === 'unknown' || relation === 'newer') {
-      this.#sink.deliver(key, shown, false, undefined)
+      this.#sink.deliver(key, shown, false, changedMs)
       const changed = this.#keys.get(key)
       if (changed !== undefined) this.#settle(changed, [])
     }

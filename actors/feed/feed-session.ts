@@ -320,8 +320,8 @@ export class FeedSession {
     })
   }
 
-  #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void {
-    const mayPredate = this.#repeatsToMs !== undefined && changedMs !== undefined && changedMs <= this.#repeatsToMs
+  #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number): void {
+    const mayPredate = this.#repeatsToMs !== undefined && changedMs <= this.#repeatsToMs
     this.#delivered.remember(key, shown)
     this.#run.lone.delivered(key, Math.min(this.#n, this.#ring.view.hosts.length))
     this.#run.queue.add({ key, op: shown.op, siblings: shown.record, isRepeated: isRepeated || mayPredate }, shown.state)

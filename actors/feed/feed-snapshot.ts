@@ -7,7 +7,7 @@ import { type FeedReads, retryMsAfter } from './feed-reads.ts'
 
 /** Where the keys of a snapshot go. */
 export interface SnapshotSink {
-  deliver(key: Key, shown: Shown, isRepeated: true, changedMs: undefined): void
+  deliver(key: Key, shown: Shown, isRepeated: true, changedMs: number): void
   /** See `FeedLeads.cover`. */
   cover(partition: number, covered: () => void): void
   /** The snapshot continues here. @param place undefined: it is complete */
@@ -83,7 +83,7 @@ export class FeedSnapshot {
       for (const key of keys) {
         const shown = shownAt(records.get(key)!, wallMs)
         if (shown.op !== 'put') continue
-        this.#sink.deliver(key, shown, true, undefined)
+        this.#sink.deliver(key, shown, true, Number.NEGATIVE_INFINITY)
         this.#sink.scanned({ partition: place.partition, after: key })
       }
       this.#place = next

@@ -88,7 +88,7 @@ async function rig(seed: number) {
   }
   const set = (key: string, value: number) => run(operator.bucket.set(key, value))
   const wait = (ms: number) => run(pause(clock, ms))
-  return { cluster, host, witness, calls, unmarkedRepeats, until, wait, set, order, status, consume }
+  return { cluster, host, witness, calls, unmarkedRepeats, until, run, connect, wait, set, order, status, consume }
 }
 
 /** The first call of all takes this long, and later ones no time. */
@@ -137,6 +137,26 @@ t.test('loans: the host of a group freezes briefly, and another serves meanwhile
   await consume('next', () => 0)
   await wait(15_000)
   t.ok(calls.filter(call => call === '(b1').length > 1, calls.join())
+  t.same(unmarkedRepeats, [])
+})
+
+t.test('loans: the host of a group thaws just after a burst that another has served → what it repeats is marked', async t => {
+  const { cluster, host, calls, unmarkedRepeats, until, run, connect, wait, set, consume } = await rig(2)
+  const { bucket } = connect('writer', host)
+  const stop = await consume('one', slowOnce(3_400))
+  await set('a', 1)
+  await until(() => calls.length > 0)
+  await wait(500)
+  cluster.host(host).pause()
+  await wait(2_700)
+  // Lists still have the records of these writes at the thaw, so the feed does not read them.
+  await run(Promise.all(Array.from({ length: 10 }, (_, at) => bucket.set(`k${at}-`, 1))))
+  await until(() => calls.length === 22)
+  await stop()
+  cluster.host(host).resume()
+  await consume('next', () => 0)
+  await wait(15_000)
+  t.ok(calls.filter(call => call === '(k0-1').length > 1, calls.join())
   t.same(unmarkedRepeats, [])
 })
 

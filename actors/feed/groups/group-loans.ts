@@ -16,6 +16,8 @@ import type { GroupPlace } from './group-records.ts'
 /** How long a member is remembered after its lease has ended. A group without members stays in memory for this long. */
 export const lateMsMax = 600_000
 const lateMembersMax = 1_024
+/** The name under which a host reports the keys that it has lent while another served the group. */
+export const formerHost = 'former-host'
 /** Number of changes in a member's first reply. Later ones grow by this factor at most, up to `lentChangesMax`. */
 const replyGrowth = 4
 /** Unless a member asks for less, a reply has as many changes as it handles in this time, judging by its previous reply. */
@@ -187,7 +189,7 @@ export class GroupLoans {
   renews(share: FeedShare, report: MemberReport): boolean {
     const { member: name, seen: lastReply, handlerTimeoutMs = Number.POSITIVE_INFINITY } = share
     const member = this.#hear(name)
-    if (member.number === undefined) this.#adopt(name, member, lastReply, report)
+    if (member.number === undefined) this.#adopt(share, member, report)
     // A later request has overtaken this one.
     if (lastReply !== member.number) return false
     const { loan } = member
@@ -304,15 +306,12 @@ export class GroupLoans {
   }
 
   /** @param hasNoted whether the member has handled the notices of the reply */
-  #endLoan(
-    { member: name, seen: lastReply, workMs = workMsDefault }: FeedShare,
-    report: MemberReport,
-    hasNoted: boolean
-  ): boolean {
+  #endLoan(share: FeedShare, report: MemberReport, hasNoted: boolean): boolean {
+    const { member: name, seen: lastReply, workMs = workMsDefault } = share
     const member = this.#hear(name)
     if (lastReply !== member.number) {
       this.#recall(member, report.keys === undefined)
-      if (lastReply !== member.confirmed) this.#adopt(name, member, lastReply, report)
+      if (lastReply !== member.confirmed) this.#adopt(share, member, report)
     }
     this.#awaited.delete(name)
     const { loan } = member
@@ -342,14 +341,20 @@ export class GroupLoans {
   }
 
   /** Takes over a loan from another host. It still holds only if nothing was lent here while the member had it. */
-  #adopt(name: string, member: Member, lastReply: number, { handled, keeps, keys }: MemberReport): void {
+  #adopt(
+    { member: name, seen: lastReply, leavesAfter }: FeedShare,
+    member: Member,
+    { handled, keeps, keys }: MemberReport
+  ): void {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
     const isAwaited = this.#awaited.has(name)
     // A host that could not store the record has members that no other awaits. Their keys may have had two holders.
     const isHeld = isAwaited || (!this.#hasLent && keeps !== undefined && keys?.isLate === false)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
+    // A member that has left during a call reports once more when that ends. That is no sign of another host.
+    const hasLeft = leavesAfter !== undefined && keys?.isLate === true && name !== formerHost
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
-    else if (lastReply !== 0 || isHeld) this.expectRepeats()
+    else if (isHeld || (lastReply !== 0 && !hasLeft)) this.expectRepeats()
     if (isHeld && (!isAwaited || keys?.isLate === true)) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply

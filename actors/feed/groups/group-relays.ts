@@ -5,6 +5,7 @@ import type { Refused } from '../../coordinator/coordinator-protocol.ts'
 import { hostNamed, isReachable, type RingView, startsOrStops } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, lentChangesMax, type PullChanges } from '../feed-protocol.ts'
+import { formerHost } from './group-loans.ts'
 import type { GroupName } from './group-protocol.ts'
 import { groupIdOf } from './group-records.ts'
 
@@ -74,7 +75,7 @@ export function reportLate(
   for (let at = 0; at < keys.length; at += lentChangesMax) {
     const handled = keys.slice(at, at + lentChangesMax)
     const report = { handled: handled.length, hasFailed: false, keys: { handled, begun: [], isLate: true } }
-    const share: FeedShare = { group, member: 'former-host', seen: 1, leavesAfter: handled.length, report }
+    const share: FeedShare = { group, member: formerHost, seen: 1, leavesAfter: handled.length, report }
     const request = { kind: 'pull-changes', bucket, prefix, since: '', waitMs: 0, share }
     feeds.ask(feedServerOf(to), request, leaseMs, () => {})
   }

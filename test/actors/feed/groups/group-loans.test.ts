@@ -1,5 +1,5 @@
 import t from 'tap'
-import { GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
+import { formerHost, GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
 import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../../actors/feed/feed-protocol.ts'
 import { type Key, keyOfText } from '../../../../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../../../../model/versions/siblings-codec.ts'
@@ -393,6 +393,14 @@ t.test(
     t.same([other.ask(), stranger.ask({ report: keysReport(['a1'], []) })], [[], ['a2']])
   }
 )
+
+t.test('feed group: late work is reported with a leave → only the report of a former host marks other changes', async t => {
+  for (const name of ['ended', formerHost]) {
+    const { group, member, repeatsToMs, takeReads } = rig()
+    group.leaves(member(name, 7).share({ leavesAfter: 1, report: keysReport(['a1'], [], true) }), 1)
+    t.same([takeReads(), repeatsToMs], [['a'], name === formerHost ? [leaseMs] : []], name)
+  }
+})
 
 t.test('feed group: a member reports after a reset → new changes are not marked as repeated', async t => {
   const { group, feed, member, repeatsToMs } = rig()
