@@ -64,7 +64,7 @@ export const noWindow = fault('unavailable', 'the window of this exchange was dr
  */
 export class VnodeWindows {
   readonly #partition: number
-  /** The one that was used last comes last. */
+  /** The one that was used or read last comes last. */
   #windows: OpenWindow[] = []
   #isScanning = false
   #isExpiring = false
@@ -143,7 +143,8 @@ export class VnodeWindows {
 
   /** @returns the damaged keys that it has met */
   slice(message: TreeRequest<'window-slice'>, context: VnodeContext): readonly Key[] {
-    const open = this.#use(message, context)
+    // A slice does not keep a window. Otherwise one that its exchange has abandoned would share the disk until it is full.
+    const open = this.#moveToEnd(message)
     let damaged: readonly Key[] = []
     if (open?.range !== undefined && isFilling(open)) {
       const { reached: after, buckets } = open.range
@@ -213,12 +214,17 @@ export class VnodeWindows {
     return open
   }
 
-  #use({ window, n }: WindowName, context: VnodeContext): OpenWindow | undefined {
+  #use(name: WindowName, context: VnodeContext): OpenWindow | undefined {
+    const open = this.#moveToEnd(name)
+    if (open !== undefined) open.usedMs = context.now()
+    return open
+  }
+
+  #moveToEnd({ window, n }: WindowName): OpenWindow | undefined {
     const open = this.#windows.find(each => each.id === window && each.n === n)
     if (open === undefined) return undefined
     this.#drop(open)
     this.#windows.push(open)
-    open.usedMs = context.now()
     return open
   }
 
