@@ -76,12 +76,22 @@ const preparations: Readonly<Record<Move, Preparation>> = Object.freeze({
 })
 
 function planned({ site }: Operator, at: string, changes: readonly AdminRequest<'plan.stage'>[]) {
+  let isAborted = false
+  /** An abort leaves the newcomers that are in the ring already. */
+  const remaining = async (): Promise<typeof changes> => {
+    const { view } = await site.describe(at)
+    const members = view.hosts.filter(({ standing }) => standing !== 'joining').map(({ name }) => name)
+    return changes.filter(({ change, host }) => change !== 'join' || !members.includes(host))
+  }
   return {
     async begin(ignoresRoom: boolean): Promise<unknown> {
-      for (const change of changes) await site.admin(at, 'plan.stage', change)
+      for (const change of isAborted ? await remaining() : changes) await site.admin(at, 'plan.stage', change)
       return site.admin(at, 'plan.commit', { ignore_room: ignoresRoom })
     },
-    takeBack: () => site.admin(at, 'plan.abort', {})
+    takeBack(): Promise<unknown> {
+      isAborted = true
+      return site.admin(at, 'plan.abort', {})
+    }
   }
 }
 
