@@ -30,7 +30,7 @@ export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> 
     const recording = carillon(...record, '--actors', 'coordinator,vnode-*,gossip-agent')
     void recording.finally(() => (watch.isOver = true))
     for (let number = 0; !watch.isOver; number++) {
-      await store.bucket('b').put(`key-${number % 50}`, { number })
+      await store.bucket('b').set(`key-${number % 50}`, { number })
       if (number % 3 === 0) await store.bucket('b').get(`key-${number % 50}`)
     }
     await store.close()
