@@ -18,7 +18,7 @@ import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
 /** The release before this build. Clusters, directories and backups of it have to work with this build. */
-export const lastRelease = '62bc5e00'
+export const lastRelease = '42eca5dd'
 
 const run = promisify(execFile)
 /** Inside the checkout, so that the builds find its packages. */

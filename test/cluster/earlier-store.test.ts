@@ -69,7 +69,7 @@ const withJsonFiles = 'a0afe6ae'
 /** The first commit whose contexts name a stamp if the last write wins. */
 const withSeenStamps = '8f301bdd'
 
-for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f044', lastRelease, withSeenStamps]) {
+for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f044', '62bc5e00', lastRelease, withSeenStamps]) {
   const title = `a directory of openStore in ${commit} → every kind of value is there and can be changed, and that release opens it again`
   await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const data = join(temporaryDirectory(t), 'store')
@@ -93,7 +93,7 @@ for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', '4711f0
   })
 }
 
-for (const commit of ['4711f044', lastRelease])
+for (const commit of ['4711f044', '62bc5e00', lastRelease])
   await t.test(
     `sessions of ${commit} → they stay, and each adapter sees the other's saves and logouts`,
     { skip: await unlessInHistory(commit) },

@@ -7,13 +7,16 @@ import { connect } from '../../api/client/client.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, freeBasePort, hostsUpIn, startCluster } from './cluster-rig.ts'
-import { lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
+import { libraryOf, unlessInHistory } from './earlier-build.ts'
 import { heldHeader } from '../../api/nats/connection.ts'
 
 /** As the manual advises: a second longer than the hosts' timeout. */
 const patienceMs = 3_000
 
-const earlier = (await unlessInHistory(lastRelease)) === false ? await libraryOf(lastRelease) : undefined
+/** The last release whose clients do not tell the age of their writes. */
+const withoutAges = '62bc5e00'
+
+const earlier = (await unlessInHistory(withoutAges)) === false ? await libraryOf(withoutAges) : undefined
 const cluster = await startCluster(t, { linksPort: (await freeBasePort()) + 1 })
 const [healthy, frozen] = [cluster.hosts[0]!, cluster.hosts[2]!]
 const servers = cluster.servers[2]!

@@ -3,4 +3,4 @@ import t from 'tap'
 import { lastRelease } from './earlier-build.ts'
 import { testUpgrade } from './rolling-upgrade.ts'
 
-await testUpgrade(t, { commit: lastRelease, wire: 22, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: lastRelease, wire: 23, token: 'the-token-of-the-release-before' })

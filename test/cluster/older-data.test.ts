@@ -10,6 +10,7 @@ for (const format of [
   { commit: '92f3f40d', hasSummaries: true },
   { commit: '06064cdf', hasSummaries: true, packs: true },
   { commit: '5d7bdd92', hasSummaries: true, packs: true },
-  { commit: '4711f044', hasSummaries: true, packs: true }
+  { commit: '4711f044', hasSummaries: true, packs: true },
+  { commit: '62bc5e00', hasSummaries: true, packs: true }
 ])
   await testEarlierData(format)

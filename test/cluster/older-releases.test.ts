@@ -11,3 +11,4 @@ await testUpgrade(t, { commit: '92f3f40d', wire: 17, token: 'the-token-of-the-re
 await testUpgrade(t, { commit: '06064cdf', wire: 18, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '5d7bdd92', wire: 19, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '4711f044', wire: 21, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: '62bc5e00', wire: 22, token: 'the-token-of-the-release-before' })

@@ -87,6 +87,7 @@ for (const [commit, isKilled] of [
   [withGroupOwners, true],
   ['06064cdf', true],
   ['4711f044', true],
+  ['62bc5e00', true],
   [lastRelease, true]
 ] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
