@@ -1,3 +1,4 @@
+import { leaseMs } from '../../actors/feed/feed-protocol.ts'
 import { type ConsumerWorld, promised, reconnectMs } from './consumer-world.ts'
 import type { Call, Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
@@ -55,17 +56,24 @@ export class CallCheck {
 
   #checkAlone(call: Call, earlier: readonly Call[]): void {
     const { plan, disconnectedUntilMs } = this.#follower
+    // Whatever happens to the hosts, a member keeps its keys for as long as its lease lasts.
+    const isHeld = ({ process, begunMs }: Call): boolean =>
+      begunMs > disconnectedUntilMs || (plan.isGroup && call.begunMs < process.core.feedHeldMs + leaseMs)
     const holder = earlier.find(
-      ({ end, begunMs }) =>
-        end === undefined && begunMs > disconnectedUntilMs && call.begunMs - begunMs < plan.handlerTimeoutMs - transitMs
+      each => each.end === undefined && isHeld(each) && call.begunMs - each.begunMs < plan.handlerTimeoutMs - transitMs
     )
     if (holder !== undefined) this.#report(promised.order, call, `, while a call within its time runs: ${callText(holder)}`)
+  }
+
+  /** A group keeps the order of a key even while its consumers are cut off. */
+  #isExcused({ begunMs }: Call): boolean {
+    return !this.#follower.plan.isGroup && begunMs <= this.#follower.disconnectedUntilMs
   }
 
   #checkOrder(call: Call, earlier: readonly Call[]): void {
     const { key } = call.change
     const ledger = this.#ledger
-    if (call.begunMs <= this.#follower.disconnectedUntilMs) return
+    if (this.#isExcused(call)) return
     const version = call.versions.at(-1)
     if (version !== undefined && !ledger.isStrong(key, version)) return
     const newer = earlier.findLast(({ versions }) => {
@@ -77,7 +85,7 @@ export class CallCheck {
     // A value that was seen, and then seen to go, must not come back. Deletes carry no version, so the value has to be the same.
     const seenAt = earlier.findIndex(({ versions }) => version !== undefined && versions.at(-1) === version)
     const gone = seenAt < 0 ? undefined : earlier.slice(seenAt).find(({ versions }) => versions.length === 0)
-    if (gone !== undefined && gone.begunMs > this.#follower.disconnectedUntilMs)
+    if (gone !== undefined && !this.#isExcused(gone))
       this.#report(promised.order, call, `, which had gone when ${callText(gone)}`)
   }
 
@@ -105,8 +113,7 @@ export class CallCheck {
   }
 
   #checkMark(call: Call, last: Call): void {
-    // While the network is split, two hosts may serve a group, and neither knows what the other delivers.
-    if (call.change.repeated || (this.#follower.plan.isGroup && last.begunMs < this.#world.splitUntilMs)) return
+    if (call.change.repeated) return
     this.#report(promised.repetition, call, ` without the mark \`repeated\`, after ${callText(last)}`)
   }
 

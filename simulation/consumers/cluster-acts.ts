@@ -9,8 +9,10 @@ import { type ConsumerWorld, followedBucket, reconnectMs } from './consumer-worl
 import type { Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
+const longFaultMsMax = 30_000
+
 /**
- * What happens to the hosts. Consumers count as connected throughout, except after a crash of a host that one of their follower
+ * What happens to the hosts. Consumers count as connected throughout, except after a crash or freeze of a host that one of them
  * was asking, and after a split of the network. Orderly restarts, joins and leaves excuse nothing.
  */
 export class ClusterActs {
@@ -105,23 +107,47 @@ export class ClusterActs {
     }
   }
 
-  /** One host is cut off from the others for a few seconds. Each consumer reaches both sides, or only one. */
+  /** One host is cut off from the others for a few seconds. */
   async partition(): Promise<void> {
-    const world = this.#world
-    const [alone = '', ...others] = shuffled(world.hosts, this.#dice)
-    const sides = [[alone], others]
-    for (const follower of this.#followers) {
-      follower.disconnectedUntilMs = Number.POSITIVE_INFINITY
-      for (const { name } of follower.processes.keys()) sides[this.#dice.below(4)]?.push(name)
-    }
-    this.#begin(`the network splits: ${sides.map(side => side.join(' ')).join(' | ')}`)
-    world.splitUntilMs = Number.POSITIVE_INFINITY
-    world.cluster.network.partition(sides)
-    await world.pause(1_000 + this.#dice.next() * 11_000)
-    this.#begin('the network is whole')
-    world.cluster.network.heal()
+    this.#split(pick(this.#world.hosts, this.#dice))
+    await this.#world.pause(1_000 + this.#dice.next() * 11_000)
+    this.#mend()
     await this.settle()
-    world.splitUntilMs = world.nowMs + reconnectMs
+  }
+
+  /** A host is stopped as by SIGSTOP, and later continues with all that it had in memory. */
+  async freeze(meanwhile: () => Promise<void>): Promise<void> {
+    const host = this.#likelyOfGroup()
+    this.#disconnectFrom([host])
+    await this.#whileFrozen(host, meanwhile)
+    await this.settle()
+  }
+
+  /** One host is cut off for up to a minute. Meanwhile it, or another host, may restart or freeze. */
+  async cutOff(meanwhile: () => Promise<void>): Promise<void> {
+    const world = this.#world
+    const alone = await this.#stayCutOff(meanwhile)
+    const host = this.#dice.next() < 0.7 ? alone : pick(world.hosts, this.#dice)
+    const mishap = pick(['none', 'stop', 'kill', 'kill', 'freeze'] as const, this.#dice)
+    if (mishap === 'freeze') await this.#whileFrozen(host, () => Promise.resolve())
+    if (mishap === 'stop') this.stop(host)
+    if (mishap === 'kill') this.#crash([host], false)
+    if (!world.running.includes(host)) await this.#start([host])
+    await world.pause(this.#dice.next() ** 2 * longFaultMsMax)
+    this.#mend()
+    await this.settle()
+  }
+
+  /** A host stays cut off until the cluster has taken it out. It runs until then, and never returns. */
+  async healCutOff(meanwhile: () => Promise<void>): Promise<void> {
+    const world = this.#world
+    const alone = await this.#stayCutOff(meanwhile)
+    world.lost.add(alone)
+    await settle(world, this.#operator, alone)
+    this.#doubtLoneWrites(alone)
+    this.#crash([alone], true)
+    this.#mend()
+    await this.settle(alone)
   }
 
   /** Waits until the cluster has settled, which ends the consumers' excuses. @param gone a host that has to be out @throws {DeadEnd} */
@@ -141,6 +167,53 @@ export class ClusterActs {
     return shuffled(this.#world.hosts, this.#dice).slice(0, all ? undefined : 1)
   }
 
+  /** Mostly the host that serves a group. */
+  #likelyOfGroup(): string {
+    const { hosts } = this.#world
+    const members = this.#followers.flatMap(({ plan, processes }) => (plan.isGroup ? [...processes.keys()] : []))
+    const serving = members.map(({ core }) => core.feedHost).filter(host => hosts.includes(host))
+    return pick(serving.length > 0 && this.#dice.next() < 0.75 ? serving : hosts, this.#dice)
+  }
+
+  /** Each consumer reaches both sides, or only one. */
+  #split(alone: string): void {
+    const sides = [[alone], this.#world.hosts.filter(host => host !== alone)]
+    for (const follower of this.#followers) {
+      follower.disconnectedUntilMs = Number.POSITIVE_INFINITY
+      for (const { name } of follower.processes.keys()) sides[this.#dice.below(3)]?.push(name)
+    }
+    this.#begin(`the network splits: ${sides.map(side => side.join(' ')).join(' | ')}`)
+    this.#world.cluster.network.partition(sides)
+  }
+
+  #mend(): void {
+    this.#begin('the network is whole')
+    this.#world.cluster.network.heal()
+  }
+
+  /** @returns the host that is cut off */
+  async #stayCutOff(meanwhile: () => Promise<void>): Promise<string> {
+    const alone = this.#likelyOfGroup()
+    this.#split(alone)
+    await this.#world.pause(this.#dice.next() * 10_000)
+    await meanwhile()
+    await this.#world.pause(this.#dice.next() * longFaultMsMax)
+    return alone
+  }
+
+  async #whileFrozen(host: string, meanwhile: () => Promise<void>): Promise<void> {
+    const world = this.#world
+    this.#begin(`${host} freezes`)
+    world.cluster.host(host).pause()
+    const ms = this.#dice.next() ** 2 * longFaultMsMax
+    await world.pause(ms / 2)
+    const work = meanwhile()
+    await world.pause(ms / 2)
+    this.#begin(`${host} continues`)
+    world.cluster.host(host).resume()
+    await work
+  }
+
   /** Call before the host's disk is lost. */
   #doubtLoneWrites(host: string): void {
     const { cluster, hosts } = this.#world
@@ -158,10 +231,14 @@ export class ClusterActs {
     this.#world.hostEvents++
   }
 
-  #crash(hosts: readonly string[], losesPower: boolean): void {
+  #disconnectFrom(hosts: readonly string[]): void {
     for (const follower of this.#followers)
       if (follower.plan.isGroup && [...follower.processes.keys()].some(({ core }) => hosts.includes(core.feedHost)))
         follower.disconnectedUntilMs = Number.POSITIVE_INFINITY
+  }
+
+  #crash(hosts: readonly string[], losesPower: boolean): void {
+    this.#disconnectFrom(hosts)
     for (const host of hosts) {
       this.#begin(`${host} ${losesPower ? 'loses power' : 'is killed'}`)
       this.#world.cluster.kill(host, losesPower)
@@ -169,6 +246,11 @@ export class ClusterActs {
   }
 
   async #startLater(hosts: readonly string[]): Promise<void> {
+    await this.#start(hosts)
+    await this.settle()
+  }
+
+  async #start(hosts: readonly string[]): Promise<void> {
     const world = this.#world
     await world.pause(pick([100, 2_000, 8_000], this.#dice))
     for (const host of hosts) {
@@ -177,6 +259,5 @@ export class ClusterActs {
       if (world.isLosingReplicas) this.#ledger.doubtAll()
       await world.pause(this.#dice.next() * 1_000)
     }
-    await this.settle()
   }
 }

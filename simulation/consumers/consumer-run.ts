@@ -5,10 +5,10 @@ import { CallCheck } from './call-check.ts'
 import { ClientProcess } from '../programs/client-process.ts'
 import { ClusterActs } from './cluster-acts.ts'
 import { Consumer } from './consumer.ts'
-import type { ConsumerScenario, EventKind } from './consumer-scenario.ts'
+import { type ConsumerScenario, type EventKind, heals } from './consumer-scenario.ts'
 import { ConsumerWorld, followedBucket, promised } from './consumer-world.ts'
 import { Follower, versionsOf } from './follower.ts'
-import { flood, overflow, pausePastPurge, rush, whilePaused } from './load-acts.ts'
+import { flood, overflow, pausePastPurge, rush, whilePaused, withBacklog } from './load-acts.ts'
 import { ProgressCheck } from './progress-check.ts'
 import { startFromSnapshots } from './snapshot-act.ts'
 import { WriteLedger } from './write-ledger.ts'
@@ -108,6 +108,9 @@ class ConsumerRun {
     wipe: () => this.#acts.wipe(),
     'replace-all': () => whilePaused(this.#world, 'away', () => this.#acts.replaceAll()),
     partition: () => this.#acts.partition(),
+    freeze: () => withBacklog(this.#world, this.#writer, rewrite => this.#acts.freeze(rewrite)),
+    'cut-off': () => withBacklog(this.#world, this.#writer, rewrite => this.#acts.cutOff(rewrite)),
+    'cut-off-heal': () => withBacklog(this.#world, this.#writer, rewrite => this.#acts.healCutOff(rewrite)),
     purge: () => pausePastPurge(this.#world, this.#writer),
     rush: () => rush(this.#world, this.#writer),
     overflow: () => overflow(this.#world, this.#writer, this.#acts),
@@ -136,7 +139,7 @@ class ConsumerRun {
     }
     await world.insist('bucket set', () => this.#operator.store.bucket(followedBucket).configure(properties))
     // One replica makes a flood cheap, but would block healing.
-    const other = { n: events.includes('heal') ? 2 : 1 }
+    const other = { n: heals(world.scenario) ? 2 : 1 }
     await world.insist('bucket set', () => this.#operator.store.bucket(otherBucket).configure(other))
     await this.#acts.settle()
     await this.#writer.process.core.ready()

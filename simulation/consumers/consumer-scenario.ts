@@ -22,8 +22,11 @@ const hostsNeeded = {
   flood: 1
 } as const
 
-/** An `overflow` needs a certain bucket, and is drawn together with it. `snapshots` come last, since they excuse later gaps. */
-export type EventKind = keyof typeof hostsNeeded | 'overflow' | 'snapshots'
+/**
+ * An `overflow` needs a certain bucket, and is drawn together with it. `snapshots` come last, since they excuse later gaps. The
+ * others are added by `withLongFault`.
+ */
+export type EventKind = keyof typeof hostsNeeded | 'overflow' | 'snapshots' | 'freeze' | 'cut-off' | 'cut-off-heal'
 
 /** What a consumer does besides its work. */
 const habits = ['slow', 'hangs', 'throws', 'breaks', 'leaves', 'dies'] as const
@@ -71,7 +74,25 @@ const snapshotsEverySeeds = 5
 const overflowChance = 0.2
 const overflowBacklog = 16_384
 
+/** Whether the cluster of this run removes a host that stays unreachable. */
+export function heals({ events }: ConsumerScenario): boolean {
+  return events.includes('heal') || events.includes('cut-off-heal')
+}
+
 export function drawConsumerScenario(seed: number): ConsumerScenario {
+  return withLongFault(drawShortFaults(seed), new SeededRandom(seed).fork('long-faults'))
+}
+
+/** Adds an event in which a host keeps running, but does not hear from the others for longer than any lease. */
+function withLongFault(scenario: ConsumerScenario, dice: Random): ConsumerScenario {
+  const { hosts, events } = scenario
+  if (heals(scenario) && dice.next() < 0.5) return { ...scenario, events: events.with(events.indexOf('heal'), 'cut-off-heal') }
+  if (heals(scenario) || hosts === 1) return scenario
+  const at = events.at(-1) === 'snapshots' ? events.length - 1 : events.length
+  return { ...scenario, events: events.toSpliced(at, 0, pick(['freeze', 'cut-off', 'cut-off'] as const, dice)) }
+}
+
+function drawShortFaults(seed: number): ConsumerScenario {
   const dice = new SeededRandom(seed).fork('consumers')
   const hosts = pick([1, 2, 3, 3, 4, 4, 4, 5], dice)
   const kind = pick(['plain', 'plain', 'last-write-wins', 'consistent'] as const, dice)

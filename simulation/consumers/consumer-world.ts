@@ -1,5 +1,5 @@
 import { ProgramWorld } from '../programs/program-world.ts'
-import type { ConsumerScenario } from './consumer-scenario.ts'
+import { type ConsumerScenario, heals } from './consumer-scenario.ts'
 
 export const followedBucket = 'followed'
 
@@ -18,8 +18,6 @@ export class ConsumerWorld extends ProgramWorld {
   calmSinceMs = 0
   /** How often a host has ended or joined, or a network split began or ended. */
   hostEvents = 0
-  /** Until when the last split of the network has an effect. */
-  splitUntilMs = Number.NEGATIVE_INFINITY
   /** Until when a loss of all replicas of some keys has an effect; infinite until the cluster has settled. */
   replicasLostUntilMs = Number.NEGATIVE_INFINITY
   /** What the run asks of all consumers. When it is `steady` or `ending`, they drop their habits. */
@@ -27,8 +25,8 @@ export class ConsumerWorld extends ProgramWorld {
 
   /** @param onLine gets the history as text */
   constructor(scenario: ConsumerScenario, onLine?: (line: string) => void) {
-    const { seed, hosts, threads, placement, periods, events } = scenario
-    super({ seed, hosts, threads, placement, periods, ...(events.includes('heal') && { healAfterMs }) }, followedBucket, onLine)
+    const { seed, hosts, threads, placement, periods } = scenario
+    super({ seed, hosts, threads, placement, periods, ...(heals(scenario) && { healAfterMs }) }, followedBucket, onLine)
     this.scenario = scenario
   }
 

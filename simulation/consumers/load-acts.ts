@@ -7,6 +7,7 @@ import { inBatches, keysOf, type Writer } from './writer.ts'
 const bulkKeys = 150
 const bulkBytes = 8_000
 const rushKeys = 250
+const backlogKeys = 120
 /** More large values than a data thread keeps in memory for feeds. */
 const floodWrites = 1_000
 /** Long enough for a missed change to count as delayed, before a later gap can hide it. */
@@ -60,6 +61,23 @@ export async function rush(world: ConsumerWorld, writer: Writer): Promise<void> 
   await world.pause(1_000)
   await writeAll()
   await world.pause(aftermathMs)
+  world.phase = 'usual'
+}
+
+/**
+ * Runs an act that begins while changes wait, and that writes their keys once more. A host that goes on delivering its backlog
+ * then overwrites newer work, and no later write hides that.
+ */
+export async function withBacklog(
+  world: ConsumerWorld,
+  writer: Writer,
+  act: (rewrite: () => Promise<void>) => Promise<void>
+): Promise<void> {
+  const keys = keysOf('rush', backlogKeys)
+  const rewrite = async (): Promise<void> => void (await Promise.all(keys.map(key => writer.write(key, 'set'))))
+  if (writer.process.dice.next() < 0.7) world.phase = 'rush'
+  await rewrite()
+  await act(rewrite)
   world.phase = 'usual'
 }
 

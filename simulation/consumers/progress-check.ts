@@ -11,7 +11,7 @@ const latencyMs = 2_500
 const positionAgeMs = 5_000
 /** More than a change takes in a list. */
 const entryBytesMax = 256
-const moves: readonly EventKind[] = ['join', 'leave', 'heal', 'replace-all']
+const moves: readonly EventKind[] = ['join', 'leave', 'heal', 'cut-off-heal', 'replace-all']
 
 /** Compares a follower's copy with the writes: for delays, gaps, `behind`, and at the end. */
 export class ProgressCheck {

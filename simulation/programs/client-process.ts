@@ -1,4 +1,5 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
@@ -25,6 +26,8 @@ class WatchedCore extends StoreCore {
   feedHost = ''
   /** When the last request of a feed was sent that a host has answered. */
   feedAnsweredMs = Number.NEGATIVE_INFINITY
+  /** The same, without renewals that were answered with `isHeld: false`. A member's lease counts from then. */
+  feedHeldMs = Number.NEGATIVE_INFINITY
   /** Called with the answer to each get. */
   onGot: ((key: Key, got: Got) => void) | undefined
   /** Called when a put is acknowledged. The client learns of that only once this has resolved. */
@@ -54,6 +57,7 @@ class WatchedCore extends StoreCore {
     this.feedHost = to.address.slice(0, to.address.indexOf('.'))
     const reply = await super.ask<R>(to, message, timeoutMs)
     this.feedAnsweredMs = Math.max(this.feedAnsweredMs, sentMs)
+    if ((reply as Partial<ChangesPulled>).isHeld !== false) this.feedHeldMs = Math.max(this.feedHeldMs, sentMs)
     return reply
   }
 

@@ -65,5 +65,5 @@ t.test('I29: consumers that hang, throw and die while a host is killed, twice â†
 t.test('consumers: 1,000 seeds â†’ each kind of event is in at least one run of twelve', async t => {
   const kinds = Array.from({ length: 1_000 }, (_, seed) => [...new Set(drawConsumerScenario(seed).events)]).flat()
   const rare = [...new Set(kinds)].filter(kind => kinds.filter(each => each === kind).length < 1_000 / 12)
-  t.same([new Set(kinds).size, rare], [16, []])
+  t.same([new Set(kinds).size, rare], [19, []])
 })
