@@ -97,10 +97,6 @@ export interface Change {
   readonly attempt?: number | undefined
 }
 
-export function asRepeated(change: Change): Change {
-  return change.isRepeated ? change : { ...change, isRepeated: true }
-}
-
 export interface ChangesPulled {
   readonly kind: 'changes-pulled'
   /**

@@ -9,7 +9,7 @@ import {
 import { mix32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
 import { undonePlace } from '../vnode/changes/list-head.ts'
-import { asRepeated, type Change, type ChangesPulled } from './feed-protocol.ts'
+import type { Change, ChangesPulled } from './feed-protocol.ts'
 
 /** A change or the end of a snapshot, and how the position moves once the consumer has it. */
 interface Step {
@@ -73,10 +73,6 @@ export class FeedQueue {
   add(change: Change, state: number): void {
     this.#steps.push({ change, state, marks: undefined, snapshot: this.#lastSnapshot, retained: undefined })
     this.#bytes += sizeOf(change)
-  }
-
-  markRepeated(): void {
-    for (const step of this.#steps) step.change &&= asRepeated(step.change)
   }
 
   /** Moves the position after the changes that were added so far. */

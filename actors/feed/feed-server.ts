@@ -126,7 +126,7 @@ const tickMs = 100
 const goneMs = 5_000
 /** Minimum time that a new feed waits for the threads of the cluster, even if its consumer asks for a shorter wait. */
 const beginMsMin = 5_000
-/** Least time between two warnings about failing changes. */
+/** Least time between two warnings about failing changes, and the time without a failure after which an outage has ended. */
 const warningMs = 60_000
 /** Most characters of the positions of single changes in one reply. Later changes have that of the last one that fits. */
 const positionsLengthMax = 256 * 1024
@@ -251,13 +251,12 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     'Times that a group ignored the since of a user who may not move it'
   )
   let warnedMs = Number.NEGATIVE_INFINITY
+  let failedMs = Number.NEGATIVE_INFINITY
   return {
     feeds,
-    startedMs: context.now(),
-    moved(name, to, pulls) {
-      state().relays.add(groupIdOf(name), to)
-      for (const pull of pulls) pullShare(state(), pull, context)
-    },
+    history: { startedMs: context.now(), hasLeftMembers: false },
+    moved: (name, to, hasLost) => state().relays.add(groupIdOf(name), to, hasLost),
+    pullAgain: (pull, silent) => pullShare(state(), pull, context, silent),
     wentBack({ bucket, group }) {
       context.log.warn({ bucket, group }, 'a consumer has changes that the hosts have lost, so its group starts over with a gap')
     },
@@ -281,8 +280,10 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     records: new GroupRecords(feeds, context.host, context.thread),
     random: () => context.random(),
     reply: (to, reply) => respond(to, reply, context),
-    failed({ bucket, group }, { detail }, isFirst) {
+    failed({ bucket, group }, { detail }) {
       failures.add()
+      const isFirst = context.now() - failedMs >= warningMs
+      failedMs = context.now()
       if (isFirst) context.log.warn({ bucket, group, detail }, 'the position of a group could not be read or stored')
     }
   }
@@ -321,7 +322,7 @@ function pullShare(state: State, pull: MemberPull, context: ServerContext, silen
   if (state.groups.get(id)?.hasEnded === true) state.groups.delete(id)
   let feed = state.groups.get(id)
   const isLeaving = share.leavesAfter !== undefined
-  if (!isLeaving && (feed === undefined || (feed.isPaused && share.seen === 0))) {
+  if (!isLeaving && (feed === undefined || (feed.isIdle && share.seen === 0))) {
     const start = watchersFault(state, pull, context) ?? startOfConsumer(pull, state.ports)
     if (isFault(start)) return refuse(replyTo, start, context)
   }
@@ -379,7 +380,7 @@ function watchersFault(state: State, message: PullChanges, context: ServerContex
   if (ofBucket === 0 && ofClient === 0) return undefined
   const nowMs = context.now()
   const feeds = [...state.feeds].filter(feed => !isLeft(feed, nowMs))
-  const groups = [...state.groups].flatMap(([prefix, { client, isPaused }]) => (isPaused ? [] : [{ prefix, client }]))
+  const groups = [...state.groups].flatMap(([prefix, { client, isIdle }]) => (isIdle ? [] : [{ prefix, client }]))
   return state.watchers.excess(message, { ofBucket, ofClient }, [...feeds, ...groups], nowMs)
 }
 
@@ -407,7 +408,7 @@ function makeRoom(state: State, nowMs: number): Fault | undefined {
   let size = state.feeds.size + state.groups.size
   if (size >= limits.feedsMax) {
     for (const feed of state.feeds) if (isLeft(feed, nowMs)) end(state, feed)
-    for (const [name, group] of state.groups) if (group.isPaused) endGroup(state, name, group)
+    for (const [name, group] of state.groups) if (group.isIdle) endGroup(state, name, group)
     size = state.feeds.size + state.groups.size
   }
   if (size >= limits.feedsMax) {
@@ -445,7 +446,8 @@ function applyRing(state: State, { view, table }: Pick<RingNews, 'view' | 'table
   if (isOutdated(view, state.view)) return
   state.view = view
   state.buckets = table
-  for (const { session } of [...state.feeds, ...state.groups.values()]) session.follow(view)
+  for (const { session } of state.feeds) session.follow(view)
+  for (const group of state.groups.values()) group.follow(view)
   if (state.cluster === undefined) return
   const { early } = state
   state.early = []

@@ -112,7 +112,7 @@ export class FeedSession {
   #hasPosition: boolean
   #hasEnded = false
   /** The consumer may have got the changes up to this time in another way. */
-  #repeatsToMs: number | undefined
+  readonly #repeatsToMs: number | undefined
   /** Called once, as soon as there are changes. */
   #onNews: (() => void) | undefined = undefined
 
@@ -166,12 +166,6 @@ export class FeedSession {
   /** Delivers the present state of each key once more, as a repeated change. Positions do not wait for these changes. */
   again(keys: readonly Key[]): void {
     if (!this.#hasEnded) for (const key of keys) this.#run.keys.again(key)
-  }
-
-  /** Marks the changes that were made up to this time as repeated, however long it takes to deliver them. */
-  expectRepeats(toMs: number): void {
-    this.#repeatsToMs = toMs
-    this.#run.queue.markRepeated()
   }
 
   end(): void {

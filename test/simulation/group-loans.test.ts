@@ -122,7 +122,7 @@ t.test('loans: the host of a group stops or dies during a long call, and returns
   }
 })
 
-t.test('loans: the host of a group freezes briefly, and another serves meanwhile → what the first repeats is marked', async t => {
+t.test('loans: the host of a group freezes, and another serves meanwhile → the first repeats nothing after the thaw', async t => {
   const { cluster, host, calls, unmarkedRepeats, until, wait, set, consume } = await rig(8)
   const stop = await consume('one', slowOnce(3_400))
   await set('a', 1)
@@ -133,31 +133,67 @@ t.test('loans: the host of a group freezes briefly, and another serves meanwhile
   await until(() => calls.includes('b1)'))
   await stop()
   cluster.host(host).resume()
-  await wait(500)
   await consume('next', () => 0)
+  await set('c', 1)
   await wait(15_000)
-  t.ok(calls.filter(call => call === '(b1').length > 1, calls.join())
-  t.same(unmarkedRepeats, [])
+  t.same([calls.slice(calls.indexOf('b1)') + 1), unmarkedRepeats], [['(c1', 'c1)'], []])
 })
 
-t.test('loans: the host of a group thaws just after a burst that another has served → what it repeats is marked', async t => {
-  const { cluster, host, calls, unmarkedRepeats, until, run, connect, wait, set, consume } = await rig(2)
-  const { bucket } = connect('writer', host)
-  const stop = await consume('one', slowOnce(3_400))
+t.test('loans: a host is cut off with a backlog and a consumer, and restarts → no old value follows a new one', async t => {
+  const { cluster, host, calls, until, wait, set, consume } = await rig(9)
+  const keys = Array.from({ length: 60 }, (_, at) => `k${at}-`)
+  await consume('inside', () => 1_000)
+  for (const key of keys) await set(key, 1)
+  cluster.network.partition([
+    [host, 'inside'],
+    [...['h1', 'h2', 'h3'].filter(each => each !== host), 'outside', 'operator']
+  ])
+  await wait(8_000)
+  for (const key of keys) await set(key, 2)
+  await consume('outside', () => 0)
+  await until(() => keys.every(key => calls.includes(`${key}2)`)))
+  await wait(30_000)
+  cluster.stop(host)
+  cluster.network.heal()
+  cluster.start(host)
+  await wait(20_000)
+  t.same(
+    keys.filter(key => calls.findLast(call => call.startsWith(key)) !== `${key}2)`),
+    []
+  )
+})
+
+t.test('loans: two hosts cannot reach each other, and each has a consumer → one of them keeps the group', async t => {
+  const { cluster, host, witness, calls, wait, set, consume } = await rig(10)
+  const other = ['h1', 'h2', 'h3'].find(each => each !== host && each !== witness)!
+  await consume('one', () => 0)
+  await consume('other', () => 0, {}, witness)
+  cluster.network.partition([
+    [host, 'one'],
+    [other, 'other']
+  ])
+  await wait(30_000)
   await set('a', 1)
-  await until(() => calls.length > 0)
-  await wait(500)
-  cluster.host(host).pause()
-  await wait(2_700)
-  // Lists still have the records of these writes at the thaw, so the feed does not read them.
-  await run(Promise.all(Array.from({ length: 10 }, (_, at) => bucket.set(`k${at}-`, 1))))
-  await until(() => calls.length === 22)
-  await stop()
-  cluster.host(host).resume()
-  await consume('next', () => 0)
-  await wait(15_000)
-  t.ok(calls.filter(call => call === '(k0-1').length > 1, calls.join())
-  t.same(unmarkedRepeats, [])
+  await wait(10_000)
+  t.same(calls, ['(a1', 'a1)'])
+})
+
+t.test('loans: a consumer finishes too late, and its loop ends while it is cut off → it reports that afterwards', async t => {
+  const { cluster, calls, until, wait, set, connect, consume, run } = await rig(11)
+  const feed = connect('slow').bucket.changes({ group: 'g' })
+  await run(feed.ready())
+  await set('a', 1)
+  await run(feed.next())
+  await consume('other', () => 0)
+  cluster.network.partition([['slow'], ['h1', 'h2', 'h3', 'other', 'operator']])
+  await set('a', 2)
+  await until(() => calls.includes('a2)'))
+  feed.confirm()
+  await run(feed.return())
+  await wait(20_000)
+  cluster.network.heal()
+  await wait(10_000)
+  t.same(calls, ['(a2', 'a2)', '(a2', 'a2)'])
 })
 
 t.test('loans: consumers disagree on the host of their group → one host serves both, and each change comes once', async t => {

@@ -1,6 +1,7 @@
 // test: slow
 import t from 'tap'
 import { type ChangesPulled, feedServerOf, leaseMs, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import { hostLeaseMs } from '../../actors/feed/groups/group-lease.ts'
 import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
@@ -160,34 +161,31 @@ t.test('groups: the stored position is out of reach → a new consumer is refuse
   fits(t, consumer('h3').send('h3'), { kind: 'refused', fault: { code: 'unavailable' } })
 })
 
-t.test('groups: a host starts alone → it waits a lease for the stored position, and then serves a running consumer', async t => {
-  const { cluster, consumer } = clusterWithGroup(6)
-  const running = consumer('h3')
-  running.drain()
-  for (const { name } of cluster.machines) cluster.stop(name)
-  cluster.start('h3')
-  cluster.clock.advance(2_000)
-  fits(t, running.send('h3'), { kind: 'refused', fault: { code: 'unavailable', detail: /positions of groups cannot be read/ } })
+t.test('groups: the quorum is lost → a running consumer is refused after the lease, and later continues in place', async t => {
+  const { cluster, consumer, put } = clusterWithGroup(6)
+  const running = consumer('h1')
+  put('a')
+  t.same(running.drain(), ['a'])
+  put('b')
+  for (const host of ['h2', 'h3']) cluster.stop(host)
+  cluster.clock.advance(hostLeaseMs)
+  for (const pauseMs of [0, 3 * leaseMs]) {
+    cluster.clock.advance(pauseMs)
+    fits(t, running.send('h1'), { kind: 'refused', fault: { code: 'unavailable' } })
+  }
+  cluster.start('h2')
   cluster.clock.advance(leaseMs)
-  fits(t, running.send('h3'), { kind: 'changes-pulled' })
+  t.same([running.drain(), running.unmarked], [['b'], ['a', 'b']])
 })
 
-t.test('groups: a consumer comes from a host that could not store its position → all of a long backlog is marked', async t => {
+t.test('groups: a host takes over a backlog that is longer than it reads ahead → all of it is marked as repeated', async t => {
   const { cluster, consumer, put } = clusterWithGroup(6)
-  // With long keys, the backlog is more than a host reads ahead.
   const keys = Array.from({ length: 3_000 }, (_, at) => String(at).padStart(250, 'k'))
-  put(...'abcdefghijklmnopqrstuvwxyz'.split(''))
-  const earlier = consumer('h1')
-  earlier.drain()
-  earlier.leave()
-  cluster.clock.advance(3_000)
-  put(...keys)
-  cluster.clock.advance(3_000)
-  for (const host of ['h2', 'h3']) cluster.stop(host)
   const running = consumer('h1')
-  t.equal(running.drain().length, keys.length)
+  running.drain()
+  put(...keys)
+  running.pull()
   cluster.kill('h1', false)
-  for (const host of ['h2', 'h3']) cluster.start(host)
   cluster.clock.advance(20_000)
   running.unmarked.length = 0
   const again = new Set<string>()

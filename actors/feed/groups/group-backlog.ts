@@ -117,11 +117,11 @@ export class GroupBacklog {
       this.#setFailure(line, failure)
       if (skipped !== undefined) this.#close(line.key, skipped, true)
       this.#store(line, Number.POSITIVE_INFINITY)
+      line.reading = { unless: undefined }
     }
-    this.readPending()
   }
 
-  /** Reads the pending keys again. After a gap, their changes may be outdated, and the feed has dropped the reads in flight. */
+  /** Has the feed read the pending keys, when it starts and after a gap. Their changes may be outdated, and no read is in flight. */
   readPending(): void {
     const lines = [...this.#lines.values()].filter(line => this.#pending.has(line) || line.reading !== undefined)
     for (const line of lines) line.reading = { unless: undefined }
@@ -131,14 +131,6 @@ export class GroupBacklog {
   /** After a gap, members need every key. */
   forgetClosed(): void {
     this.#closed.clear()
-  }
-
-  /** Another host may have lent the changes that wait. Only the latest of each key stays, since an earlier one would undo it. */
-  markRepeated(): void {
-    for (const line of this.#lines.values()) {
-      this.#dropReplaced(line)
-      for (const delivery of line.waiting) delivery.isRepeated = true
-    }
   }
 
   add(change: Change, part: Part): void {

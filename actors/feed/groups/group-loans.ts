@@ -1,14 +1,6 @@
 import { assert } from '../../../model/assertion.ts'
 import type { Key } from '../../../model/key.ts'
-import {
-  asRepeated,
-  type ChangesPulled,
-  type FeedShare,
-  leaseMs,
-  lentChangesMax,
-  type MemberReport,
-  wholeReply
-} from '../feed-protocol.ts'
+import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from '../feed-protocol.ts'
 import { type BacklogPorts, type Delivery, GroupBacklog, lentByOtherHost } from './group-backlog.ts'
 import { GroupProgress, type Notice, type Notices } from './group-progress.ts'
 import type { GroupPlace } from './group-records.ts'
@@ -16,8 +8,6 @@ import type { GroupPlace } from './group-records.ts'
 /** How long a member is remembered after its lease has ended. A group without members stays in memory for this long. */
 export const lateMsMax = 600_000
 const lateMembersMax = 1_024
-/** The name under which a host reports the keys that it has lent while another served the group. */
-export const formerHost = 'former-host'
 /** Number of changes in a member's first reply. Later ones grow by this factor at most, up to `lentChangesMax`. */
 const replyGrowth = 4
 /** Unless a member asks for less, a reply has as many changes as it handles in this time, judging by its previous reply. */
@@ -66,15 +56,17 @@ export interface GroupLoansPorts extends BacklogPorts {
   now(): number
   /** The number after which the replies to a new member are counted. */
   firstNumber(): number
-  /** See `FeedSession.expectRepeats`. */
-  expectRepeats(toMs: number): void
 }
 
 /** Where a group begins. */
 export interface GroupStart extends Pick<GroupPlace, 'handled' | 'pending'> {
   readonly bucket: string
-  /** '' or `sinceFirst` if the group begins where its feed does. */
+  /** '' if the group begins where its feed does. */
   readonly since: string
+  /** Members of an earlier run, which may still hold keys. Nothing is lent until they have reported, or their leases have ended. */
+  readonly awaited?: readonly string[]
+  /** Those of them whose changes are from before a reset. If they fail, the group does not take that up. */
+  readonly superseded?: readonly string[]
 }
 
 /**
@@ -88,18 +80,21 @@ export class GroupLoans {
   readonly #members = new Map<string, Member>()
   /** Members whose lease has ended, but that may still be working. The oldest comes first. */
   readonly #late = new Map<string, Member>()
-  /** Members that may hold keys which this host does not know, with the end of their leases. Nothing is lent meanwhile. */
-  readonly #awaited = new Map<string, number>()
-  /** Those of them whose changes are from before a reset. If they fail, the group does not take that up. */
-  readonly #superseded = new Set<string>()
+  /** See `GroupStart`. Each awaited member has the end of the lease that it has renewed here, if any. */
+  readonly #awaited: Map<string, number>
+  readonly #superseded: Set<string>
+  /** See `limitWait`. */
+  #formerHostEndsMs = Number.POSITIVE_INFINITY
+  #waitEndsMs = Number.POSITIVE_INFINITY
   /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
   #afterGap: ChangesPulled | undefined = undefined
   /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
   #gap: Notice | undefined = undefined
-  #hasLent = false
 
-  constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: GroupLoansPorts) {
+  constructor({ bucket, since, handled = [], pending = [], awaited = [], superseded = [] }: GroupStart, ports: GroupLoansPorts) {
     this.#ports = ports
+    this.#awaited = new Map(awaited.map(name => [name, Number.NEGATIVE_INFINITY]))
+    this.#superseded = new Set(superseded)
     this.#progress = new GroupProgress(since, handled)
     this.#backlog = new GroupBacklog(this.#progress, ports)
     this.#backlog.restore(bucket, pending)
@@ -122,6 +117,10 @@ export class GroupLoans {
   /** Whether all members have left, and none has received anything after the position. */
   get isSettled(): boolean {
     return this.isConfirmed && this.#members.size + this.#awaited.size === 0
+  }
+
+  get isAwaiting(): boolean {
+    return this.#awaited.size > 0
   }
 
   get isFull(): boolean {
@@ -157,17 +156,23 @@ export class GroupLoans {
     return this.#members.has(name)
   }
 
-  /** Lends nothing until these members of another host have reported, or their leases have ended. */
-  await(names: readonly string[], untilMs: number, isSuperseded = false): void {
-    for (const name of isSuperseded ? names : []) this.#superseded.add(name)
-    for (const name of names) if (!this.#members.has(name)) this.#awaited.set(name, untilMs)
+  /** Whether a request follows the member's last exchange with this run. If not, the member may have asked another host. */
+  isInStep({ member, seen }: FeedShare): boolean {
+    return this.#members.get(member)?.number === seen
   }
 
-  /** Another host may have served members until now. A lease more allows for changes of which this host hears late. */
-  expectRepeats(): void {
-    this.#ports.expectRepeats(this.#ports.now() + leaseMs)
-    this.#afterGap &&= { ...this.#afterGap, changes: this.#afterGap.changes.map(asRepeated) }
-    this.#backlog.markRepeated()
+  /**
+   * Sets the end of the wait for the awaited members, once the earlier host is certain to stop.
+   * @param hostEndsMs when that host's lease has ended @param membersEndMs when the leases that it has granted have ended
+   */
+  limitWait(hostEndsMs: number, membersEndMs: number): void {
+    this.#formerHostEndsMs = hostEndsMs
+    this.#waitEndsMs = membersEndMs
+  }
+
+  /** See `GroupBacklog.readPending`. */
+  readPending(): void {
+    this.#backlog.readPending()
   }
 
   /**
@@ -183,6 +188,7 @@ export class GroupLoans {
   leaves(share: FeedShare, leavesAfter: number): void {
     this.#endLoan(share, share.report ?? { handled: leavesAfter, hasFailed: leavesAfter === 0 }, leavesAfter > 0)
     this.#members.delete(share.member)
+    this.#awaited.delete(share.member)
   }
 
   /** Extends a member's lease. @returns whether it still holds the changes that it keeps */
@@ -203,7 +209,7 @@ export class GroupLoans {
     if (loan.state === 'held') this.#backlog.giveBack(givenBack, false)
     // If the member does not name its keys, all are kept from the others until it is done.
     if (this.#awaited.has(name) && report.keys === undefined && !hasFailed) this.#awaited.set(name, member.heardMs + leaseMs)
-    else this.#awaited.delete(name)
+    else this.#noteReport(member, share)
     this.#advance()
     return loan.state === 'held'
   }
@@ -211,6 +217,7 @@ export class GroupLoans {
   /** Adds the changes of a reply of the feed. They belong to no member until one asks. */
   take(pulled: ChangesPulled): void {
     assert(this.#afterGap === undefined, 'a group takes no changes while a gap waits')
+    assert(!this.isAwaiting, 'a group takes no changes while members of an earlier run may hold keys')
     if (pulled.gap !== undefined && !this.isConfirmed) {
       this.#afterGap = pulled
       return
@@ -230,17 +237,16 @@ export class GroupLoans {
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
-    if (member.isNew || this.#awaited.size > 0) return member.isNew
-    return hasNotice(member.due) || (this.#gap === undefined && this.#backlog.lendable > 0)
+    return member.isNew || hasNotice(member.due) || (this.#gap === undefined && this.#backlog.lendable > 0)
   }
 
   /** The next reply to a member that has asked. @param asking number of members that wait, which get equal shares */
   give(name: string, asking: number): ChangesPulled {
     const member = this.#members.get(name)
     assert(member?.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
-    const notices = this.#awaited.size === 0 ? member.due : {}
-    if (notices === member.due) member.due = {}
-    const isLending = this.#awaited.size === 0 && this.#gap === undefined && !hasNotice(notices)
+    const notices = member.due
+    member.due = {}
+    const isLending = this.#gap === undefined && !hasNotice(notices)
     const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
     member.heardMs = this.#ports.now()
     member.loan = loanOf('held', lent, 0, member.heardMs, notices)
@@ -248,7 +254,6 @@ export class GroupLoans {
     member.number = member.lastNumber
     member.isOvertaken = false
     if (lent.length > 0) this.#noteWork(member)
-    this.#hasLent ||= lent.length > 0
     member.isNew = false
     const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
     const { position } = this
@@ -267,9 +272,7 @@ export class GroupLoans {
   /** Ends the leases and pauses that are over. */
   tick(): void {
     const nowMs = this.#ports.now()
-    const awaited = this.#awaited.size
-    for (const [name, untilMs] of this.#awaited) if (untilMs <= nowMs) this.#awaited.delete(name)
-    if (this.#awaited.size < awaited) this.expectRepeats()
+    for (const [name, untilMs] of this.#awaited) if (Math.max(untilMs, this.#waitEndsMs) <= nowMs) this.#awaited.delete(name)
     for (const [name, member] of this.#members) {
       if (nowMs - member.heardMs < leaseMs) continue
       this.#members.delete(name)
@@ -284,6 +287,14 @@ export class GroupLoans {
     }
     this.#backlog.tick()
     this.#advance()
+  }
+
+  /**
+   * Ends the wait for a member that has reported, unless it can still return to its earlier host and get more. That host refuses
+   * it once its own lease has ended, or once the member brings the number of a reply from here.
+   */
+  #noteReport({ heardMs, lastNumber }: Member, { member, seen }: FeedShare): void {
+    if (seen === lastNumber || heardMs >= this.#formerHostEndsMs) this.#awaited.delete(member)
   }
 
   #noteWork(worker: Member): void {
@@ -313,7 +324,7 @@ export class GroupLoans {
       this.#recall(member, report.keys === undefined)
       if (lastReply !== member.confirmed) this.#adopt(share, member, report)
     }
-    this.#awaited.delete(name)
+    this.#noteReport(member, share)
     const { loan } = member
     const wasLate = loan.state !== 'held' && loan.open.length > 0
     if (wasLate) this.#noteWork(member)
@@ -340,22 +351,13 @@ export class GroupLoans {
     member.loan = loanOf('held', [], 0, member.heardMs)
   }
 
-  /** Takes over a loan from another host. It still holds only if nothing was lent here while the member had it. */
-  #adopt(
-    { member: name, seen: lastReply, leavesAfter }: FeedShare,
-    member: Member,
-    { handled, keeps, keys }: MemberReport
-  ): void {
+  /** Takes over a loan from an earlier run. It still holds only if the member is awaited, since nothing was lent meanwhile. */
+  #adopt({ member: name, seen: lastReply }: FeedShare, member: Member, { handled, keys }: MemberReport): void {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
-    const isAwaited = this.#awaited.has(name)
-    // A host that could not store the record has members that no other awaits. Their keys may have had two holders.
-    const isHeld = isAwaited || (!this.#hasLent && keeps !== undefined && keys?.isLate === false)
+    const isHeld = this.#awaited.has(name)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
-    // A member that has left during a call reports once more when that ends. That is no sign of another host.
-    const hasLeft = leavesAfter !== undefined && keys?.isLate === true && name !== formerHost
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
-    else if (isHeld || (lastReply !== 0 && !hasLeft)) this.expectRepeats()
-    if (isHeld && (!isAwaited || keys?.isLate === true)) for (const key of all) this.#backlog.repair(key)
+    if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply
   }

@@ -1,6 +1,6 @@
 import { assert } from '../../../model/assertion.ts'
 import type { Key } from '../../../model/key.ts'
-import { type Change, type ChangesPulled, sinceFirst } from '../feed-protocol.ts'
+import type { Change, ChangesPulled } from '../feed-protocol.ts'
 import { HandledChanges } from './handled-changes.ts'
 
 /** Most changes that the position waits for, and their bytes. At either limit, the group stops reading. */
@@ -31,7 +31,6 @@ export type Notices = { -readonly [K in 'gap' | 'current']?: Notice | undefined 
 /** The position of a group. It passes a reply of the feed once all its changes and notices are settled, and all earlier ones. */
 export class GroupProgress {
   readonly #handled: HandledChanges
-  readonly #isFirst: boolean
   #parts: Part[] = []
   #lastNumber = 0
   #position: string
@@ -39,16 +38,15 @@ export class GroupProgress {
   #unconfirmedBytes = 0
 
   /**
-   * @param since '' or `sinceFirst` if the group begins where its feed does
+   * @param since '' if the group begins where its feed does
    * @param handled what `handled` returned at that position
    */
   constructor(since: string, handled: readonly string[]) {
     this.#handled = new HandledChanges(handled)
-    this.#isFirst = since === sinceFirst
-    this.#position = this.#isFirst ? '' : since
+    this.#position = since
   }
 
-  /** '' until the feed has begun. */
+  /** In a group that begins now, it is '' until the feed has begun. */
   get position(): string {
     return this.#position
   }
@@ -80,7 +78,7 @@ export class GroupProgress {
   /** Each change of the reply has to be settled once. */
   add({ gap, changes, isCurrent, position }: ChangesPulled): Part {
     // Other changes that come with the first position were written before the group began.
-    this.#position ||= this.#isFirst && (changes.length > 0 || isCurrent) ? sinceFirst : position
+    this.#position ||= position
     if (gap !== undefined) this.#handled.forgetStored()
     // While one change holds the position up, a settled part matters only if it is the last before an unsettled one.
     if (this.#parts.length > 4 * this.#unconfirmed + 64)

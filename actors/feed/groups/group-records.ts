@@ -108,6 +108,21 @@ export function keepsPendingKeys(view: RingView): boolean {
   return wireOfAll(hostsOfAll(view)) >= wireOfStoredLists
 }
 
+/** The record, with what its rivals add. Their writers may have served members, too, and have keys to deliver again. */
+export function mergedRecord({ record, rivals }: FoundGroup): GroupRecord | undefined {
+  if (record === undefined || rivals.length === 0) return record
+  const all = [...rivals, record]
+  const members = [...new Set(all.flatMap(each => each.members ?? []))]
+  const pending = all.flatMap(each => (each.generation === record.generation ? (each.pending ?? []) : []))
+  return {
+    ...record,
+    mayRepeat: all.some(each => each.mayRepeat),
+    handled: undefined,
+    members: members.length === 0 ? undefined : members,
+    pending: [...new Map(pending.map(each => [each.key, each])).values()]
+  }
+}
+
 /** Reads and writes the records of groups. Each call ends in time, with its result or a fault. */
 export class GroupRecords {
   readonly #ports: FeedPorts

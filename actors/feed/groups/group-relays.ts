@@ -1,12 +1,9 @@
 import { hostOf, type ThreadAddress } from '../../../bus/bus.ts'
-import type { Fault } from '../../../model/fault.ts'
-import type { Key } from '../../../model/key.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
 import type { Refused } from '../../coordinator/coordinator-protocol.ts'
 import { hostNamed, isReachable, type RingView, startsOrStops } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
-import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, lentChangesMax, type PullChanges } from '../feed-protocol.ts'
-import { formerHost } from './group-loans.ts'
-import type { GroupName } from './group-protocol.ts'
+import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, type PullChanges } from '../feed-protocol.ts'
 import { groupIdOf } from './group-records.ts'
 
 /** A member's request. */
@@ -14,6 +11,17 @@ export type MemberPull = PullChanges & { readonly share: FeedShare }
 
 /** Time for the other host beyond the request's wait. A client allows more, so this host can still answer in its place. */
 const graceMs = 1_500
+/**
+ * For this long, a host that has lost a group does not take it back from a silent host that is still up. If the two cannot reach
+ * each other, they would otherwise take it in turns, and neither would ever finish waiting for the members of the other.
+ */
+const yieldMs = 60_000
+
+interface Relay {
+  readonly to: ThreadAddress
+  readonly yieldsUntilMs: number
+  usedMs: number
+}
 
 export interface RelayPorts {
   readonly feeds: FeedPorts
@@ -25,15 +33,17 @@ export interface RelayPorts {
 /** Passes the requests of members on to the host that serves their group, so that one host at a time lends its keys. */
 export class GroupRelays {
   readonly #ports: RelayPorts
-  /** By group. An entry lasts for a lease after its last request. */
-  readonly #relays = new Map<string, { readonly to: ThreadAddress; usedMs: number }>()
+  /** By group. An entry lasts for a lease after its last request, and while this host yields. */
+  readonly #relays = new Map<string, Relay>()
 
   constructor(ports: RelayPorts) {
     this.#ports = ports
   }
 
-  add(id: string, to: ThreadAddress): void {
-    this.#relays.set(id, { to, usedMs: this.#ports.feeds.now() })
+  /** @param hasLost whether the other thread has taken the group from this one */
+  add(id: string, to: ThreadAddress, hasLost: boolean): void {
+    const nowMs = this.#ports.feeds.now()
+    this.#relays.set(id, { to, usedMs: nowMs, yieldsUntilMs: hasLost ? nowMs + yieldMs : nowMs })
   }
 
   /** @returns whether another host serves the group, and gets the request */
@@ -54,6 +64,8 @@ export class GroupRelays {
     feeds.ask<ChangesPulled | Refused>(feedServerOf(relay.to), relayed, request.waitMs + graceMs, reply => {
       if (reply?.kind === 'changes-pulled') return this.#ports.reply(replyTo, { ...reply, servedBy: hostOf(relay.to) })
       if (reply !== undefined && reply.fault.code !== 'unavailable') return this.#ports.reply(replyTo, reply.fault)
+      if (reply === undefined && feeds.now() < relay.yieldsUntilMs && isServingThread(relay.to, feeds.view()))
+        return this.#ports.reply(replyTo, unreached(relay.to))
       if (this.#relays.get(id) === relay) this.#relays.delete(id)
       this.#ports.takeOver({ ...pull, waitMs: 0 }, relay.to)
     })
@@ -61,27 +73,16 @@ export class GroupRelays {
   }
 
   tick(nowMs: number): void {
-    for (const [id, { usedMs }] of this.#relays) if (nowMs - usedMs >= leaseMs) this.#relays.delete(id)
+    for (const [id, { usedMs, yieldsUntilMs }] of this.#relays)
+      if (nowMs >= Math.max(usedMs + leaseMs, yieldsUntilMs)) this.#relays.delete(id)
   }
 }
 
-/** Has the thread that serves a group deliver these keys again. It gets them as from members that were late, and leave. */
-export function reportLate(
-  { bucket, prefix, group }: GroupName,
-  keys: readonly Key[],
-  to: ThreadAddress,
-  feeds: FeedPorts
-): void {
-  for (let at = 0; at < keys.length; at += lentChangesMax) {
-    const handled = keys.slice(at, at + lentChangesMax)
-    const report = { handled: handled.length, hasFailed: false, keys: { handled, begun: [], isLate: true } }
-    const share: FeedShare = { group, member: formerHost, seen: 1, leavesAfter: handled.length, report }
-    const request = { kind: 'pull-changes', bucket, prefix, since: '', waitMs: 0, share }
-    feeds.ask(feedServerOf(to), request, leaseMs, () => {})
-  }
+function unreached(thread: ThreadAddress): Fault {
+  return fault('unavailable', `${hostOf(thread)} serves the group, but does not answer this host: try again, or ask another host`)
 }
 
-/** A degraded host keeps its groups. It goes on serving its own members, so a host that took over would be a second server. */
+/** A degraded host keeps its groups. Its own members stay with it, so it would only take them back. */
 export function isServingThread(thread: ThreadAddress, view: RingView): boolean {
   const host = hostNamed(view, hostOf(thread))
   return host !== undefined && isReachable(host) && !startsOrStops(host)

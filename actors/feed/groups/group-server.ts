@@ -3,21 +3,13 @@ import { assert } from '../../../model/assertion.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { encodePosition } from '../../../model/feed-position.ts'
 import type { Key } from '../../../model/key.ts'
-import { hostNamed } from '../../ring/ring-view.ts'
+import type { RingView } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from '../feed-protocol.ts'
-import { FeedSession, type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
-import {
-  type Beginning,
-  decide,
-  type GroupFacts,
-  isMoveDenied,
-  ownerOf,
-  recordIn,
-  type Stored,
-  type Use
-} from './group-decision.ts'
-import { GroupLoans, lateMsMax } from './group-loans.ts'
+import { type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
+import { type Beginning, decide, type GroupFacts, isMoveDenied, ownerOf, type Use } from './group-decision.ts'
+import { GroupLease, hostLeaseMs } from './group-lease.ts'
+import { type GroupStart, lateMsMax } from './group-loans.ts'
 import type { GroupCaller, GroupOwner } from './group-owner.ts'
 import type { FailingKeySkipped, GroupName, SkipFailingKey } from './group-protocol.ts'
 import {
@@ -28,24 +20,27 @@ import {
   type GroupRecord,
   type GroupRecords,
   keepsGroups,
-  keepsPendingKeys,
+  mergedRecord,
   sinceGap
 } from './group-records.ts'
-import { isServingThread, type MemberPull, reportLate } from './group-relays.ts'
-import { GroupSync, syncMs, type SyncSuccess } from './group-sync.ts'
+import { isServingThread, type MemberPull } from './group-relays.ts'
+import { GroupRun } from './group-run.ts'
+import { GroupSync } from './group-sync.ts'
 import { RollbackCheck } from './rollback-check.ts'
 
 export interface GroupPorts {
   readonly feeds: FeedPorts
   readonly records: GroupRecords
-  /** When the feed server started. */
-  readonly startedMs: number
+  /** When the feed server started, and whether any of its groups has since ended while it had members. */
+  readonly history: { readonly startedMs: number; hasLeftMembers: boolean }
   random(): number
   reply(to: PullChanges['replyTo'], reply: ChangesPulled | Fault): void
-  /** Another thread serves the group, and has to get these requests. */
-  moved(name: GroupName, to: ThreadAddress, pulls: readonly MemberPull[]): void
-  /** The record could not be read or stored. @param isFirst whether the attempt before had succeeded */
-  failed(name: GroupName, why: Fault, isFirst: boolean): void
+  /** Another thread serves the group, and has to get its requests. @param hasLost whether this one had members */
+  moved(name: GroupName, to: ThreadAddress, hasLost: boolean): void
+  /** Handles a request as if it had just arrived. @param silent see `RelayPorts.takeOver` */
+  pullAgain(pull: MemberPull, silent: ThreadAddress | undefined): void
+  /** The record could not be read or stored. */
+  failed(name: GroupName, why: Fault): void
   /** A member has changes that the store has lost, so the group gets a gap. */
   wentBack(name: GroupName): void
   /** The `since` of this user was ignored, because the group is another's. */
@@ -54,56 +49,35 @@ export interface GroupPorts {
   attemptFailed(name: GroupName, failure: Failure, isStored: boolean): void
 }
 
-/**
- * What keeps a run's position if this host crashes.
- * - `none`: nothing yet, so members get no reply. A record with handled changes does not count, since a reply may outdate them
- * - `record`: the stored record
- * - `member`: only the members, since the record is out of reach or cannot be created
- */
-type Anchor = 'none' | 'record' | 'member'
-
-/** The group since it last began at a position. */
-interface Run {
-  readonly session: FeedSession
-  readonly group: GroupLoans
-  /** Until this time, the run may not have caught up with what an earlier one delivered. */
-  readonly repeatsUntilMs: number
-  /** The `savedMs` of the record at which it began. */
-  readonly recordMs: number | undefined
-  anchor: Anchor
-  isAwaiting: boolean
-  /** The `generation` of the stored record; undefined until the group is known to have one. */
-  resetId: number | undefined
-  saved: GroupPlace | undefined
-}
-
 /** A request that waits for changes. */
 interface Waiting {
   readonly pull: MemberPull
   readonly untilMs: number
 }
 
+/** A renewal whose reply waits for the lease. */
+interface Renewal {
+  readonly pull: MemberPull
+  readonly isHeld: boolean
+}
+
 /** How often a group beyond the limit, which lives in memory, looks for room for its record. */
 const roomCheckMs = 30_000
-/** After this long without a request, the members may have been served by another host. */
-const idleMs = leaseMs / 2
 /** Least time that a host waits for the members that it had before its restart. Live ones renew more often. */
 const awaitMsMin = 3_000
-/** Most members that a record names. The next host does not wait for further ones. */
+/** Most members that a record names. `unnamedMembers` stands for the rest, and the next host waits for it in vain. */
 const namedMembersMax = 1_000
-/** Most requests that wait for the record to be read or stored. */
+const unnamedMembers = '*'
+/** Most requests that wait for the record to be read. */
 const heldMax = 4_096
-/** Most keys that a host has repeated after it has served a group beside another host. */
-const doubtfulMax = 10_000
-/** Replies are numbered from a random start below this, so that a number from another host confirms nothing here. */
-const firstNumberMax = 2 ** 30
 /** The caller of a request that has passed no door. */
 const embedder: GroupCaller = Object.freeze({ user: '', isProven: true, mayReset: true })
 const closed = fault('unavailable', 'this host no longer serves the group: ask again')
 const crowded = fault('overloaded', `${heldMax} requests already wait for the position of the group: try again in a moment`)
 
 /**
- * One feed for all members of a group, kept in step with the group's record.
+ * Serves the members of a group while it holds the group's lease, and keeps the group's record up to date. It ends as soon as
+ * another thread has written that record, so nothing that it has in memory can be outdated by another host's work.
  * @see docs/decisions/0050-groups.md
  */
 export class GroupServer {
@@ -111,21 +85,22 @@ export class GroupServer {
   readonly client: string | undefined
   readonly #name: GroupName
   readonly #ports: GroupPorts
-  #run: Run
-  #owner: GroupOwner | undefined
-  /** Requests that wait for the record to be read, and (`#waiting`, by member) for changes. */
-  #held: MemberPull[] = []
-  readonly #waiting = new Map<string, Waiting>()
+  readonly #lease: GroupLease
   readonly #sync = new GroupSync()
   readonly #rollback: RollbackCheck
+  #run: GroupRun
+  #owner: GroupOwner | undefined
+  /** Requests that are admitted only after the record has been read. */
+  readonly #held: MemberPull[] = []
+  /** Admitted requests without a reply, by member. */
+  readonly #waiting = new Map<string, Waiting>()
+  readonly #renewals = new Map<string, Renewal>()
   /** Members in this host's process. */
   readonly #local = new Set<string>()
-  /** Keys that were lent since the record last named this thread. Another host may have served the group meanwhile. */
-  readonly #doubtful = new Set<Key>()
   /** A thread that the record names, but that does not answer. */
   #silent: ThreadAddress | undefined
-  /** `new` until a member is admitted. */
-  #state: 'new' | 'serving' | 'ended' = 'new'
+  /** Set if the run awaits only members of an earlier process of this thread: when that process had ended. */
+  #formerEndedMs: number | undefined
   #askedMs = Number.NEGATIVE_INFINITY
 
   /** @param now the start of a feed that begins now */
@@ -133,34 +108,29 @@ export class GroupServer {
     this.#name = name
     this.client = client
     this.#ports = ports
+    this.#lease = new GroupLease(ports.feeds)
     this.#rollback = new RollbackCheck(name.bucket, ports.feeds, () => this.#syncNow())
     // If the group turns out to be new, it begins now, and not only once that is known.
     this.#run = this.#runFrom(now, { since: '', mayRepeat: false }, undefined)
     this.#serve()
   }
 
-  get session(): FeedSession {
-    return this.#run.session
-  }
-
   get members(): number {
-    return this.#run.group.size
+    return this.#run.loans.size
   }
 
   /** Whether no member has asked for a while. Such a group does not count as a watcher, and may be closed to make room. */
-  get isPaused(): boolean {
+  get isIdle(): boolean {
     return this.members + this.#held.length === 0 && !this.#sync.hasReplies
   }
 
   get hasEnded(): boolean {
-    return this.#state === 'ended'
+    return this.#lease.state === 'ended'
   }
 
   /** Handles a request for changes, a renewal or a leave. @param silent see `RelayPorts.takeOver` */
   pull(pull: MemberPull, silent?: ThreadAddress): void {
-    // Without the record, this host would tell a member that it has lost its keys.
-    if (!this.#isInRing) this.end()
-    if (this.hasEnded) return this.#ports.reply(pull.replyTo, this.session.fault ?? closed)
+    if (this.hasEnded) return this.#ports.reply(pull.replyTo, this.#run.fault ?? closed)
     this.#silent = silent ?? this.#silent
     if (this.#use !== 'active' || this.#held.length > 0) {
       if (this.#held.length >= heldMax) return this.#ports.reply(pull.replyTo, crowded)
@@ -173,80 +143,70 @@ export class GroupServer {
   }
 
   skip({ key, generation: resetId }: SkipFailingKey, done: (outcome: FailingKeySkipped['outcome'] | Fault) => void): void {
-    if (this.#state !== 'serving' || resetId !== this.#run.resetId) return done('not-served')
-    if (!this.#run.group.skip(`${this.#name.bucket}\0${key}` as Key)) return done('not-failing')
+    if (this.hasEnded || resetId !== this.#run.resetId) return done('not-served')
+    if (!this.#run.loans.skip(`${this.#name.bucket}\0${key}` as Key)) return done('not-failing')
     this.#sync.replyAfter(why => done(why ?? 'skipped'))
     this.#syncNow()
   }
 
+  follow(view: RingView): void {
+    this.#run.follow(view)
+  }
+
   tick(nowMs: number): void {
-    const { group, saved } = this.#run
-    if (!this.#isInRing) return this.end()
-    group.tick()
-    if (this.isPaused && nowMs - this.#askedMs >= lateMsMax) return this.end()
+    const { loans, saved } = this.#run
+    loans.tick()
+    if (this.isIdle && nowMs - this.#askedMs >= lateMsMax) return this.end()
     for (const [member, { untilMs }] of this.#waiting) if (untilMs <= nowMs && this.#mayAnswer(member)) this.#answer(member)
     this.#serve()
-    const needsSync = !this.isPaused || this.#sync.isFailing || saved?.members !== undefined
+    const needsSync = !this.isIdle || this.#sync.isFailing || saved?.members !== undefined
     if (this.#sync.isDue(nowMs) && needsSync) this.#syncNow()
   }
 
   /** @param why the reply to members that wait */
   end(why = closed): void {
-    this.#state = 'ended'
-    this.session.end()
+    this.#ports.history.hasLeftMembers ||= this.members > 0
+    this.#lease.end()
+    this.#run.end()
     this.#rollback.end()
-    for (const { replyTo } of this.#takePulls()) this.#ports.reply(replyTo, why)
+    this.#refuse([...this.#takeAdmitted(), ...this.#held.splice(0)], why)
     this.#sync.refuseAll(why)
   }
 
-  /** A host that has left the ring cannot read the record, so it would not learn that another has taken over. */
-  get #isInRing(): boolean {
-    return hostNamed(this.#ports.feeds.view(), hostOf(this.#ports.records.thread)) !== undefined
-  }
-
-  /** Hosts that start together cannot read the record at first. Each would then serve the members that happen to reach it. */
-  get #needsRecord(): boolean {
-    return this.#state === 'new' && this.#ports.feeds.now() < this.#ports.startedMs + leaseMs
-  }
-
   get #use(): Use {
-    if (this.#state === 'new') return 'new'
-    const silentMs = this.#ports.feeds.now() - this.#askedMs
-    if (this.members === 0) return silentMs >= leaseMs ? 'unused' : 'empty'
-    return this.#waiting.size === 0 && silentMs >= idleMs ? 'quiet' : 'active'
+    if (this.#lease.state === 'starting') return 'new'
+    if (this.members > 0) return 'active'
+    return this.#ports.feeds.now() - this.#askedMs >= leaseMs ? 'unused' : 'empty'
   }
 
-  /** Removes all requests that wait. */
-  #takePulls(): MemberPull[] {
-    const pulls = [...[...this.#waiting.values()].map(({ pull }) => pull), ...this.#held.splice(0)]
-    this.#waiting.clear()
-    return pulls
-  }
-
-  #runFrom(start: FeedStart, { since, mayRepeat, handled, anchor }: Beginning, record: GroupRecord | undefined): Run {
-    const { feeds, random, attemptFailed } = this.#ports
-    const session = new FeedSession({ mayRepeat, ...start }, feeds)
-    const group: GroupLoans = new GroupLoans(
-      { bucket: this.#name.bucket, since, handled, pending: record?.pending },
-      {
-        now: feeds.now,
-        wallMs: feeds.wallMs,
-        firstNumber: () => Math.floor(random() * firstNumberMax),
-        again: keys => session.again(keys),
-        expectRepeats: toMs => session.expectRepeats(toMs),
-        keepsPending: () => this.#run.resetId !== undefined && keepsPendingKeys(feeds.view()),
-        failed: (failure, isStored) => attemptFailed(this.#name, failure, isStored)
-      }
+  /** Removes the admitted requests of all members, or of some. */
+  #takeAdmitted(isTaken: (member: string) => boolean = () => true): MemberPull[] {
+    return [this.#renewals, this.#waiting].flatMap(requests =>
+      [...requests].flatMap(([member, { pull }]) => (isTaken(member) && requests.delete(member) ? pull : []))
     )
-    const repeatsUntilMs = mayRepeat ? feeds.now() + leaseMs : 0
-    const [resetId, recordMs] = [record?.generation, record?.savedMs]
-    return { session, group, repeatsUntilMs, recordMs, anchor: anchor ?? 'none', isAwaiting: false, resetId, saved: undefined }
+  }
+
+  #refuse(pulls: readonly MemberPull[], why: Fault): void {
+    for (const { replyTo } of pulls) this.#ports.reply(replyTo, why)
+  }
+
+  #runFrom(start: FeedStart, beginning: Beginning & Omit<GroupStart, 'bucket'>, resetId: number | undefined): GroupRun {
+    const { feeds, random, attemptFailed } = this.#ports
+    return new GroupRun(start, { bucket: this.#name.bucket, ...beginning }, resetId, {
+      feeds,
+      random,
+      failed: (failure, isStored) => attemptFailed(this.#name, failure, isStored),
+      progressed: isFirst => {
+        this.#serve()
+        if (isFirst && this.#lease.state !== 'starting') this.#syncNow()
+      }
+    })
   }
 
   /** A position that is of no use here, such as `sinceGap`, leads to a gap. If no position would do, the feed ends. */
-  #begin(beginning: Beginning, record?: GroupRecord): void {
+  #begin(beginning: Beginning, record?: GroupRecord, writer: GroupFacts['writer'] = 'this'): void {
     const { since } = beginning
-    const { feeds, records } = this.#ports
+    const { feeds, history } = this.#ports
     const start = startOf(this.#name, since, feeds)
     if (isFault(start)) {
       this.#rollback.noteGap()
@@ -254,57 +214,61 @@ export class GroupServer {
       const why = since === unknown ? start : startOf(this.#name, '', feeds)
       return isFault(why)
         ? this.end(why)
-        : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record)
+        : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record, writer)
     }
-    const holders = this.#run.group.holders()
-    const { resetId } = this.#run
-    this.session.end()
-    this.#run = this.#runFrom(start, beginning, record)
-    this.#run.group.await(holders, feeds.now() + leaseMs, resetId !== undefined && resetId !== record?.generation)
-    if (record !== undefined && (this.#state === 'new' || record.writer !== records.thread)) this.#awaitMembersOf(record)
-    const waiting = [...this.#waiting.values()]
-    this.#waiting.clear()
-    for (const { pull } of waiting) this.#admit(pull)
+    const { loans, resetId } = this.#run
+    const isStarting = this.#lease.state === 'starting'
+    // After a restart, the leases stem from the earlier process, and the members in that process have ended.
+    const isRestart = isStarting && writer === 'this' && !history.hasLeftMembers
+    const ended = (isRestart && record?.localMembers) || []
+    const awaited = isStarting ? (record?.members ?? []).filter(name => !ended.includes(name)) : loans.holders()
+    const superseded = resetId !== undefined && resetId !== record?.generation ? awaited : []
+    this.#formerEndedMs = isRestart ? history.startedMs : undefined
+    this.#run.end()
+    this.#run = this.#runFrom(start, { ...beginning, pending: record?.pending, awaited, superseded }, record?.generation)
+    this.#lease.claim()
+    for (const pull of this.#takeAdmitted()) this.#admit(pull)
   }
 
-  /** If this host was the writer, its earlier process has granted the leases, and the members in that process have ended. */
-  #awaitMembersOf({ writer, members = [], localMembers = [] }: GroupRecord): void {
-    const { feeds, records, startedMs } = this.#ports
-    const { group } = this.#run
-    // The writer goes on until it has read that this host has taken over.
-    if (writer !== records.thread) return group.await(members, feeds.now() + syncMs + leaseMs)
-    const others = members.filter(name => !localMembers.includes(name))
-    group.await(others, Math.max(startedMs + leaseMs, feeds.now() + awaitMsMin))
+  /** From now on, no other host can renew its lease. */
+  #limitWait(): void {
+    const nowMs = this.#ports.feeds.now()
+    const membersEndMs = (this.#formerEndedMs ?? nowMs) + hostLeaseMs + leaseMs
+    this.#run.loans.limitWait(nowMs + hostLeaseMs, Math.max(membersEndMs, nowMs + awaitMsMin))
   }
 
+  /** Takes in a request's report at once. Only the reply needs the lease: without a reply, the member repeats its report. */
   #admit(pull: MemberPull): void {
     const { share, replyTo } = pull
     const { member, seen: lastReply, report, leavesAfter } = share
     const { feeds, reply } = this.#ports
-    const { group } = this.#run
-    this.#state = 'serving'
+    const { loans } = this.#run
+    if (this.#lease.state === 'starting') this.#lease.claim()
     this.#askedMs = feeds.now()
-    if (lastReply !== 0 && !group.has(member)) this.#rollback.add(pull.since)
-    if (!group.isMember(member)) {
-      this.#sync.recordFirst(member)
-      if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
-    }
-    if (leavesAfter === undefined && report?.keeps !== undefined)
-      return reply(replyTo, noChanges(this.#positionFor(pull), lastReply, group.renews(share, report)))
-    const earlier = this.#waiting.get(member)?.pull
-    this.#waiting.delete(member)
+    if (lastReply !== 0 && !loans.has(member)) this.#rollback.add(pull.since)
+    if (!loans.isInStep(share)) this.#suspend(member, loans.isMember(member) ? 'read' : 'write')
+    if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
+    const isRenewal = leavesAfter === undefined && report?.keeps !== undefined
+    // The member has given up on its earlier request.
+    const earlier = (isRenewal ? this.#renewals : this.#waiting).get(member)?.pull
     if (earlier !== undefined) reply(earlier.replyTo, noChanges(earlier.since, earlier.share.seen))
+    if (isRenewal) return void this.#renewals.set(member, { pull, isHeld: loans.renews(share, report) })
+    this.#waiting.delete(member)
     if (leavesAfter === undefined) {
-      if (group.asks(share)) this.#sync.recordFirst(member)
-      this.#waiting.set(member, { pull, untilMs: this.#askedMs + pull.waitMs })
-      return
+      if (loans.asks(share)) this.#suspend(member, 'write')
+      return void this.#waiting.set(member, { pull, untilMs: this.#askedMs + pull.waitMs })
     }
-    group.leaves(share, leavesAfter)
+    loans.leaves(share, leavesAfter)
     this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#positionFor(pull), lastReply)))
   }
 
+  #suspend(member: string, until: 'write' | 'read'): void {
+    this.#lease.suspend(member, until)
+    this.#sync.want()
+  }
+
   #positionFor({ since }: MemberPull): string {
-    return this.#rollback.suspects(since) ? since : this.#run.group.position || since
+    return this.#rollback.suspects(since) ? since : this.#run.loans.position || since
   }
 
   /** Reads the record, follows it, and stores the position. If a sync is in flight, another follows it. */
@@ -313,77 +277,73 @@ export class GroupServer {
     if (this.hasEnded || !this.#sync.begin(feeds.now())) return
     const run = this.#run
     // The position also moves while the bucket has no changes. Otherwise the changes of other buckets would leave it behind.
-    if (run.group.isConfirmed && this.#state === 'serving') this.#take(run)
-    const { position } = run.group
+    if (run.loans.isConfirmed && this.#lease.state !== 'starting') run.take()
+    const { position } = run.loans
+    this.#lease.beginRead()
     if (keepsGroups(feeds.view())) return records.read(this.#name, found => this.#onRead(found, run, position))
-    this.#follow('unknown')
-    this.#run.anchor = 'member'
-    this.#onSynced('settled')
+    this.#decide(undefined)
+    if (!this.hasEnded) this.#waiveLease(undefined)
   }
 
   /** @param run the run before the read, and its `position` at that time */
-  #onRead(found: FoundGroup | Fault, run: Run, position: string): void {
+  #onRead(found: FoundGroup | Fault, run: GroupRun, position: string): void {
     if (this.hasEnded) return
-    if (isFault(found) && this.#needsRecord) {
-      this.#ports.failed(this.#name, found, true)
-      return this.end(found)
+    if (isFault(found)) return this.#onReadFailed(found)
+    this.#decide(found)
+    if (this.hasEnded) return
+    const { record } = found
+    const { loans } = this.#run
+    if (!loans.hasBegun) return this.#onSynced(undefined)
+    if (record !== undefined) {
+      this.#lease.confirm()
+      this.#serve()
+      return this.hasEnded ? undefined : this.#save(found, loans.position, record.generation)
     }
-    this.#follow(isFault(found) ? 'unknown' : (found.record ?? 'none'))
-    if (this.hasEnded) return
-    if (isFault(found)) return this.#onSynced(found)
-    const { record, rivals } = found
-    const { group, saved } = this.#run
-    for (const rival of rivals) if (this.#servesMembers(rival)) this.#awaitMembersOf(rival)
-    if (!group.hasBegun) return this.#onSynced('settled')
-    const isClaim = record?.writer !== this.#ports.records.thread && saved === undefined
-    if (record !== undefined) return this.#save(found, group.position, record.generation, isClaim ? 'claimed' : 'settled')
     // A first position must be older than the read. Then it precedes any reply of a host that creates the group meanwhile.
     if (run === this.#run && position !== '') return this.#create(found, position)
-    this.#onSynced('claimed')
+    this.#sync.want()
+    this.#onSynced(undefined)
   }
 
-  /** Whether another thread wrote this record, and can be expected to serve the members that it names. */
-  #servesMembers({ writer, members }: GroupRecord): boolean {
-    const { records, feeds } = this.#ports
-    return members !== undefined && writer !== records.thread && writer !== this.#silent && isServingThread(writer, feeds.view())
+  #onReadFailed(why: Fault): void {
+    this.#sync.enter('deciding')
+    if (this.#lease.state === 'unrecorded') for (const pull of this.#held.splice(0)) this.#admit(pull)
+    this.#refuse(this.#held.splice(0), why)
+    if (this.#lease.rule.withoutRecord === 'refuse') this.#refuse(this.#takeAdmitted(), why)
+    this.#sync.cover()
+    this.#onSynced(why)
   }
 
   /** Carries out what `decide` says, and admits the requests that are held. */
-  #follow(stored: Stored): void {
+  #decide(found: FoundGroup | undefined): void {
     this.#sync.enter('deciding')
-    const record = recordIn(stored)
-    if (record !== undefined) this.#settleDoubts(record)
-    const facts = this.#factsWith(stored)
+    const facts = this.#factsWith(found)
+    const { record, writer } = facts
     const decision = decide(facts)
-    if (decision.kind === 'move') return this.#moveTo(decision.to)
+    if (decision.kind === 'move') return this.#giveWay(decision.to)
+    if (decision.kind === 'lost') return this.#giveWay(undefined)
     if (decision.kind === 'end') {
       for (const { replyTo, since, share } of this.#held.splice(0)) this.#ports.reply(replyTo, noChanges(since, share.seen))
       return this.end()
     }
     this.#owner = ownerOf(facts)
     if (isMoveDenied(facts)) this.#ports.moveDenied(this.#name, facts.first?.caller?.user)
-    if (decision.kind === 'start-over') this.#startOver(record)
-    if (decision.kind === 'begin') this.#begin(decision, record)
-    // Another host has served the group during this run, for example while this one was frozen.
-    if (facts.writer === 'former' && record?.savedMs !== this.#run.recordMs) this.#run.group.expectRepeats()
+    if (decision.kind === 'start-over') {
+      this.#rollback.end()
+      this.#ports.wentBack(this.#name)
+      this.#begin({ since: sinceGap, mayRepeat: true }, record)
+    }
+    if (decision.kind === 'begin') this.#begin(decision, record, writer)
     for (const pull of this.#held.splice(0)) this.#admit(pull)
     this.#sync.cover()
   }
 
-  #startOver(record: GroupRecord | undefined): void {
-    this.#rollback.end()
-    this.#ports.wentBack(this.#name)
-    this.#begin({ since: sinceGap, mayRepeat: true }, record)
-  }
-
-  #factsWith(stored: Stored): GroupFacts {
-    const { group, resetId } = this.#run
-    const record = recordIn(stored)
-    const isOwn = record === undefined || record.writer === this.#ports.records.thread
+  #factsWith(found: FoundGroup | undefined): GroupFacts {
+    const { loans, resetId } = this.#run
     const pull = this.#held.find(({ share }) => share.leavesAfter === undefined)
     return {
-      stored,
-      writer: isOwn ? 'this' : this.#servesMembers(record) ? 'serving' : 'former',
+      record: found && mergedRecord(found),
+      writer: found === undefined ? 'this' : this.#writerOf(found),
       use: this.#use,
       resetId,
       owner: this.#owner,
@@ -391,30 +351,30 @@ export class GroupServer {
         caller: pull.client === undefined ? embedder : pull.share.caller,
         since: pull.since,
         startsFirst: pull.share.startsFirst === true,
-        member: pull.share.seen !== 0 ? 'continuing' : group.has(pull.share.member) ? 'known' : 'new'
+        member: pull.share.seen !== 0 ? 'continuing' : loans.has(pull.share.member) ? 'known' : 'new'
       },
       hasRequests: this.#held.length > 0,
       needsGap: this.#rollback.needsGap
     }
   }
 
-  /** If this run ends because another host has served the group, its members may have overwritten newer work of that host's. */
-  #settleDoubts(record: GroupRecord): void {
-    const { feeds, records } = this.#ports
-    const isForeign = record.writer !== records.thread && record.generation === this.#run.resetId
-    const hasMoved = this.#servesMembers(record)
-    if (isForeign && !hasMoved && this.#use === 'active') return
-    if (isForeign && keepsPendingKeys(feeds.view()))
-      reportLate(this.#name, [...this.#doubtful], hasMoved ? record.writer : records.thread, feeds)
-    this.#doubtful.clear()
+  /** Of concurrent records, all hosts take the same one as the latest. So only one of their writers claims the group again. */
+  #writerOf({ record, rivals }: FoundGroup): GroupFacts['writer'] {
+    const { records, feeds } = this.#ports
+    if (record === undefined || [record, ...rivals].every(({ writer }) => writer === records.thread)) return 'this'
+    const { writer, members } = record
+    const isOther = writer !== records.thread && writer !== this.#silent
+    return isOther && members !== undefined && isServingThread(writer, feeds.view()) ? 'serving' : 'former'
   }
 
-  #moveTo(thread: ThreadAddress): void {
-    const pulls = this.#takePulls()
+  /** Ends this server, and passes its requests on. @param to the thread that serves the group; undefined if none does */
+  #giveWay(to: ThreadAddress | undefined): void {
+    const pulls = [...this.#takeAdmitted(), ...this.#held.splice(0)]
     this.end()
-    for (const { replyTo, share } of pulls) if (share.isRelayed === true) this.#ports.reply(replyTo, closed)
-    const direct = pulls.filter(({ share }) => share.isRelayed !== true)
-    this.#ports.moved(this.#name, thread, direct)
+    if (to !== undefined) this.#ports.moved(this.#name, to, this.members > 0)
+    for (const pull of pulls)
+      if (to !== undefined && pull.share.isRelayed === true) this.#ports.reply(pull.replyTo, closed)
+      else this.#ports.pullAgain(pull, this.#silent)
   }
 
   #create(found: FoundGroup, position: string): void {
@@ -426,96 +386,100 @@ export class GroupServer {
       const excess = records.excess(all)
       // The group may have been served before: in another datacenter, or here without room for its record.
       const isInOtherDatacenter = all.some(other => other.dc !== records.dc && groupIdOf(other) === groupIdOf(this.#name))
-      const hasNoPlace = this.#run.anchor === 'none' && [...this.#waiting.values()].every(({ pull }) => pull.since === '')
+      const hasNoPlace = this.#lease.state === 'claiming' && [...this.#waiting.values()].every(({ pull }) => pull.since === '')
       const hasGap = hasNoPlace && (isInOtherDatacenter || excess !== undefined)
       if (hasGap) this.#begin({ since: sinceGap, mayRepeat: true })
       if (this.hasEnded) return
-      if (excess === undefined) return this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()), 'claimed')
-      this.#run.anchor = 'member'
+      if (excess === undefined) return this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()))
       this.#sync.postpone(feeds.now() + roomCheckMs)
-      this.#onSynced(excess)
+      this.#waiveLease(excess)
     })
   }
 
-  #save({ record, rivals, seen }: FoundGroup, position: string, resetId: number, success: SyncSuccess): void {
+  #waiveLease(why: Fault | undefined): void {
+    if (this.#lease.state === 'claiming') this.#limitWait()
+    this.#lease.waive()
+    this.#onSynced(why)
+  }
+
+  #save({ record, rivals, seen }: FoundGroup, position: string, resetId: number): void {
     assert(position !== '', 'a group stores a position only once it has one')
     const run = this.#run
-    const mayRepeat = !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs
     const place: GroupPlace = {
       position,
       generation: resetId,
-      mayRepeat,
+      mayRepeat: run.mayRepeat,
       owner: this.#owner,
       ...this.#namedMembers(),
-      ...run.group.kept()
+      ...run.loans.kept()
     }
-    const { handled } = place
-    const isPlain = record !== undefined && (handled ?? record.handled) === undefined
-    const isSaved = rivals.length === 0 && JSON.stringify(run.saved) === JSON.stringify(place)
-    if (isSaved && (handled !== undefined || (isPlain && run.anchor !== 'none'))) return this.#onSynced(success)
-    this.#sync.enter('storing')
-    if (handled !== undefined) run.anchor = 'none'
-    this.#ports.records.write(this.#name, place, seen, why => {
+    const onWritten = (why: Fault | undefined): void => {
+      if (this.hasEnded) return
       run.saved = why === undefined ? place : undefined
-      if (why === undefined) [run.resetId, this.#silent] = [resetId, undefined]
-      if (isPlain || (why === undefined && handled === undefined)) run.anchor = 'record'
-      this.#onSynced(why ?? success)
-    })
+      if (why === undefined) {
+        run.resetId = resetId
+        if (this.#lease.state === 'claiming') this.#limitWait()
+        this.#lease.endWrite()
+      } else
+        this.#refuse(
+          this.#takeAdmitted(member => this.#lease.awaitsWrite(member)),
+          why
+        )
+      this.#onSynced(why)
+    }
+    this.#lease.beginWrite()
+    if (record !== undefined && rivals.length === 0 && JSON.stringify(run.saved) === JSON.stringify(place))
+      return onWritten(undefined)
+    this.#sync.enter('storing')
+    this.#ports.records.write(this.#name, place, seen, onWritten)
   }
 
   #namedMembers(): Pick<GroupPlace, 'members' | 'localMembers'> {
-    const members = this.#run.group.holders().slice(0, namedMembersMax).sort()
+    const all = this.#run.loans.holders()
+    const members = (all.length > namedMembersMax ? [unnamedMembers, ...all.slice(0, namedMembersMax)] : all).sort()
     const local = members.filter(name => this.#local.has(name))
     return { members: members.length === 0 ? undefined : members, localMembers: local.length === 0 ? undefined : local }
   }
 
-  #onSynced(outcome: SyncSuccess | Fault): void {
-    if (this.hasEnded) return
-    if (isFault(outcome)) {
-      this.#ports.failed(this.#name, outcome, !this.#sync.isFailing)
-      if (this.#run.anchor === 'none' || !this.#isInRing) return this.end(outcome)
+  #onSynced(why: Fault | undefined): void {
+    if (why !== undefined) {
+      this.#ports.failed(this.#name, why)
+      if (this.#lease.rule.withoutRecord === 'end') return this.end(why)
     }
-    this.#sync.answer(outcome)
-    for (const member of this.#local) if (!this.#run.group.isMember(member)) this.#local.delete(member)
+    const { loans } = this.#run
+    this.#sync.answer(why)
+    if (this.#lease.state === 'serving') this.#silent = undefined
+    for (const member of this.#local) if (!loans.isMember(member)) this.#local.delete(member)
+    this.#lease.retain(member => loans.isMember(member))
     this.#serve()
     this.#sync.enter('resting')
-    if (this.#sync.isWanted) this.#syncNow()
+    if (this.#sync.isWanted || (why === undefined && this.#lease.needsRead)) this.#syncNow()
   }
 
   #mayAnswer(member: string): boolean {
-    return this.#run.anchor !== 'none' && this.#run.group.hasBegun && !this.#sync.holdsBack(member)
+    return this.#lease.covers(member) && this.#run.loans.hasBegun
   }
 
   #serve(): void {
     if (this.hasEnded) return
     const run = this.#run
-    const { group, session } = run
-    if (session.fault !== undefined) return this.end(session.fault)
-    for (const member of this.#waiting.keys()) if (group.hasNews(member) && this.#mayAnswer(member)) this.#answer(member)
-    if (run.isAwaiting || group.isFull || (group.hasBegun && this.members === 0)) return
-    run.isAwaiting = true
-    session.await(() => {
-      run.isAwaiting = false
-      const { hasBegun } = group
-      this.#take(run)
-      this.#serve()
-      if (!hasBegun && this.#state === 'serving') this.#syncNow()
-    })
-  }
-
-  #take({ session, group }: Run): void {
-    const pulled = group.isFull ? undefined : session.take()
-    if (pulled !== undefined) group.take(pulled)
+    if (run.fault !== undefined) return this.end(run.fault)
+    for (const [member, { pull, isHeld }] of this.#renewals) {
+      if (!this.#lease.covers(member)) continue
+      this.#renewals.delete(member)
+      this.#ports.reply(pull.replyTo, noChanges(this.#positionFor(pull), pull.share.seen, isHeld))
+    }
+    for (const member of this.#waiting.keys()) if (run.loans.hasNews(member) && this.#mayAnswer(member)) this.#answer(member)
+    run.pull()
   }
 
   #answer(member: string): void {
     const { pull } = this.#waiting.get(member)!
-    const { group } = this.#run
+    const { loans } = this.#run
     // The request may have waited so long that its member counts as gone.
-    const pulled = group.isMember(member) ? group.give(member, this.#waiting.size) : closed
+    const pulled = loans.isMember(member) ? loans.give(member, this.#waiting.size) : closed
     this.#waiting.delete(member)
     if (isFault(pulled)) return this.#ports.reply(pull.replyTo, pulled)
-    if (this.#doubtful.size < doubtfulMax) for (const { key } of pulled.changes) this.#doubtful.add(key)
     const position = this.#positionFor(pull)
     this.#ports.reply(pull.replyTo, { ...pulled, position, positionWithin: position })
   }

@@ -16,9 +16,6 @@ const phasesAfter: Readonly<Record<SyncPhase, readonly SyncPhase[]>> = {
   answering: ['resting']
 }
 
-/** After `claimed`, new members wait for one more sync. Its read shows whether another host has claimed the group, too. */
-export type SyncSuccess = 'settled' | 'claimed'
-
 type Reply = (why: Fault | undefined) => void
 
 /** The phase of a group's sync with its record, when the next one is due, and what waits for it. One runs at a time. */
@@ -29,8 +26,6 @@ export class GroupSync {
   /** Replies that wait for a sync. The one in flight covers the first `#covered` of them. */
   readonly #replies: Reply[] = []
   #covered = 0
-  /** Members that get no changes until the record has them, and whether a sync has covered them. */
-  readonly #unrecorded = new Map<string, 'waiting' | 'covered'>()
 
   /** Whether the last sync has failed. */
   get isFailing(): boolean {
@@ -50,13 +45,8 @@ export class GroupSync {
     return this.#due === 'now' || this.#due.atMs <= nowMs
   }
 
-  holdsBack(member: string): boolean {
-    return this.#unrecorded.has(member)
-  }
-
-  /** Holds back the member's next reply until the record has been stored. While that fails, members go on without it. */
-  recordFirst(member: string): void {
-    if (!this.#isFailing) this.#unrecorded.set(member, 'waiting')
+  /** Asks for a sync that begins after this moment. */
+  want(): void {
     this.#due = 'now'
   }
 
@@ -88,17 +78,13 @@ export class GroupSync {
   cover(): void {
     assert(this.#phase === 'deciding', 'a sync covers only what was admitted before it stores')
     this.#covered = this.#replies.length
-    for (const member of this.#unrecorded.keys()) this.#unrecorded.set(member, 'covered')
   }
 
   /** Releases what this sync has covered. */
-  answer(outcome: SyncSuccess | Fault): void {
+  answer(why: Fault | undefined): void {
     this.enter('answering')
-    const why = typeof outcome === 'string' ? undefined : outcome
     this.#isFailing = why !== undefined
     for (const reply of this.#replies.splice(0, this.#covered)) reply(why)
-    if (outcome === 'claimed') this.#due = 'now'
-    else for (const [member, state] of this.#unrecorded) if (state === 'covered') this.#unrecorded.delete(member)
   }
 
   refuseAll(why: Fault): void {

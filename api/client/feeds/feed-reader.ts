@@ -3,7 +3,7 @@ import { dataThreadOf, type HostView, isReachable } from '../../../actors/ring/r
 import { threadAddressOf } from '../../../bus/bus.ts'
 import { LeaseTerm } from '../../../runtime/time/lease-term.ts'
 import { backoffMs } from '../../../model/backoff.ts'
-import { fault, isFinal } from '../../../model/fault.ts'
+import { fault, type FaultCode, isFinal } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import { wireOfAll, wireOfSkippedNumbers } from '../../../model/wire-version.ts'
 import { pause } from '../../../runtime/time/clock.ts'
@@ -36,6 +36,8 @@ const firstGraceMs = 6_000
 const retryMsMin = 50
 const retryMsMax = 1_000
 const avoidHostMs = 5_000
+/** How long a member that has left keeps trying to report late work. */
+const lateReportMsMax = 3_600_000
 
 /** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
@@ -134,7 +136,7 @@ export class FeedReader {
 
   /**
    * Ends the feed at its host, or leaves the group. It never fails: a host that does not get the message does the same a little
-   * later.
+   * later. But only the member knows of work that it has done too late, so it repeats such a report in the background.
    */
   async end(progress = noProgress): Promise<void> {
     const asked = this.#asked?.host
@@ -146,17 +148,31 @@ export class FeedReader {
       return
     }
     // Only the host that has sent a reply can confirm it, unless it passes the request on.
-    const host = knowsLoans(asked) ? this.#chooseHost() : asked
-    if (host === undefined || !knowsLeaving(host)) return
+    let why = await this.#leave(knowsLoans(asked) ? this.#chooseHost() : asked, progress)
+    // If the host has just stopped, the next one would wait for this member.
+    if (why === 'unavailable' && knowsLoans(asked)) why = await this.#leave(this.#chooseHost(), progress)
+    const keys = progress.report?.keys
+    if (why !== undefined && keys?.isLate === true && keys.handled.length + keys.begun.length > 0) void this.#reportLate(progress)
+  }
+
+  /** @returns the code of a temporary failure */
+  async #leave(host: HostView | undefined, progress: Progress): Promise<FaultCode | undefined> {
+    if (host === undefined) return 'unavailable'
     try {
-      await this.#ask(host, 0, graceMs, progress)
+      if (knowsLeaving(host)) await this.#ask(host, 0, graceMs, progress)
+      return undefined
     } catch (error) {
-      // If the host has just stopped, the next one would wait for this member.
-      if (!(error instanceof StoreError) || error.code !== 'unavailable') return
+      if (!(error instanceof StoreError) || isFinal(error.code)) return undefined
       this.#avoid(host)
-      const next = this.#chooseHost()
-      if (next !== undefined && next.name !== host.name && knowsLoans(next))
-        await this.#ask(next, 0, graceMs, progress).catch(() => {})
+      return error.code
+    }
+  }
+
+  async #reportLate(progress: Progress): Promise<void> {
+    const { clock } = this.#core
+    for (const endMs = clock.now() + lateReportMsMax; !this.#core.isClosed && clock.now() < endMs; ) {
+      await pause(clock, retryMsMax)
+      if ((await this.#leave(this.#chooseHost(), progress)) === undefined) return
     }
   }
 

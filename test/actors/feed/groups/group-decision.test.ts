@@ -9,7 +9,7 @@ const record: GroupRecord = { bucket: 'b', prefix: '', group: 'g', dc: 'dc1', wr
 
 /** Each case changes these facts: this host serves the group, and has written its record. */
 const usual: GroupFacts = {
-  stored: record,
+  record,
   writer: 'this',
   use: 'active',
   resetId: 7,
@@ -18,9 +18,8 @@ const usual: GroupFacts = {
   needsGap: false
 }
 const started = { use: 'new', resetId: undefined } as const
-const unstored = { stored: 'none', ...started } as const
-const unread = { stored: 'unknown', ...started } as const
-const removed = { stored: 'none', use: 'empty' } as const
+const unstored = { record: undefined, ...started } as const
+const removed = { record: undefined, use: 'empty' } as const
 
 function asks(request: Partial<FirstRequest> = {}): Partial<GroupFacts> {
   return { hasRequests: true, first: { since: '', startsFirst: false, member: 'new', ...request } }
@@ -28,23 +27,23 @@ function asks(request: Partial<FirstRequest> = {}): Partial<GroupFacts> {
 const moves = asks({ since: 'own' })
 const continues = asks({ since: 'own', member: 'continuing' })
 const shop = { user: 'shop', isProven: true }
-const owned = { stored: { owner: shop, ...record }, use: 'unused' } as const
+const owned = { record: { owner: shop, ...record }, use: 'unused' } as const
 const movesAs = (user: string, more = {}) => asks({ since: 'own', caller: { user, isProven: true, mayReset: false, ...more } })
 
 const keep = { kind: 'keep' } as const
 const end = { kind: 'end' } as const
+const lost = { kind: 'lost' } as const
 const begin = (since: string, mayRepeat: boolean) => ({ kind: 'begin', since, mayRepeat }) as const
 const resume = { handled: ['x'], ...begin('stored', true) }
 
 const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, decision: GroupDecision])[] = [
   ['nothing has changed', {}, keep],
   ['the last member has left', { use: 'unused' }, keep],
-  ['the record is out of reach', { stored: 'unknown', use: 'empty' }, keep],
   ['another host serves members', { writer: 'serving' }, { kind: 'move', to: writer }],
   ['since, while another host serves members', { writer: 'serving', ...started, ...moves }, { kind: 'move', to: writer }],
-  ['another host has written, but members ask here', { writer: 'former' }, keep],
-  ['another host has written, and a member returns', { writer: 'former', use: 'quiet', ...continues }, resume],
-  ['another host has written, and no member asks', { writer: 'former', use: 'quiet' }, end],
+  ['another host has written, and members ask here', { writer: 'former' }, lost],
+  ['another host has written, and a member returns', { writer: 'former', use: 'unused', ...continues }, lost],
+  ['another host has written before this one began', { writer: 'former', ...started, ...continues }, resume],
   ['a reset with members', { resetId: 6 }, resume],
   ['a reset without members', { resetId: 6, use: 'empty' }, end],
   ['a host takes over for a new member', { ...started, ...asks({ startsFirst: true }) }, resume],
@@ -53,15 +52,9 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
   ['since, at a host that takes over', { ...started, ...moves }, begin('own', true)],
   ['since, after a lease without requests', { use: 'unused', ...moves }, begin('own', true)],
   ['since, just after a member has left', { use: 'empty', ...moves }, keep],
-  ['since, beside a silent member', { use: 'quiet', ...moves }, keep],
   ['since, sent again', { use: 'unused', ...asks({ since: 'own', member: 'known' }) }, keep],
   ['the store has gone back', { needsGap: true }, { kind: 'start-over' }],
-  [
-    'the store has gone back, and the member has left',
-    { needsGap: true, writer: 'former', use: 'empty' },
-    { kind: 'start-over' }
-  ],
-  ['the store has gone back, and the record is out of reach', { needsGap: true, stored: 'unknown' }, keep],
+  ['the store has gone back, and the member has left', { needsGap: true, use: 'empty' }, { kind: 'start-over' }],
   ['since of the owner', { ...owned, ...movesAs('shop') }, begin('own', true)],
   ['since of an operator', { ...owned, ...movesAs('ops', { mayReset: true }) }, begin('own', true)],
   ['since through a host that names no callers', { ...owned, ...moves }, begin('own', true)],
@@ -84,11 +77,9 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
   ['no record, and a member leaves', { hasRequests: true, ...unstored }, end],
   ['no record, and a running member', { ...unstored, ...continues }, begin('own', true)],
   ['no record, and a running member without a position', { ...unstored, ...asks({ member: 'continuing' }) }, begin('gap', true)],
-  ['no quorum, and a running member', { ...unread, ...continues }, { anchor: 'member', ...begin('own', true) }],
-  ['no quorum, and a new member', { ...unread, ...asks() }, keep],
   ['a removed group', removed, end],
   ['a removed group gets a member', { ...removed, ...asks() }, begin('', false)],
-  ['a removed group still has members', { stored: 'none', use: 'quiet' }, keep],
+  ['a removed group still has members', { record: undefined }, keep],
   ['a group that lives in memory gets a member', { ...removed, resetId: undefined, ...asks() }, keep]
 ]
 

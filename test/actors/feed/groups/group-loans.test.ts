@@ -1,5 +1,6 @@
 import t from 'tap'
-import { formerHost, GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
+import { hostLeaseMs } from '../../../../actors/feed/groups/group-lease.ts'
+import { GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
 import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../../actors/feed/feed-protocol.ts'
 import { type Key, keyOfText } from '../../../../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../../../../model/versions/siblings-codec.ts'
@@ -27,7 +28,6 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
   let parts = 0
   let firstNumber = 0
   const reads: Key[] = []
-  const repeatsToMs: number[] = []
   const group = new GroupLoans(
     { bucket: 'b', since: 'p0', ...start },
     {
@@ -35,11 +35,11 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
       wallMs: () => nowMs,
       firstNumber: () => (firstNumber += 1_000_000),
       again: keys => reads.push(...keys),
-      expectRepeats: toMs => repeatsToMs.push(toMs),
       keepsPending: () => keepsPending,
       failed() {}
     }
   )
+  group.readPending()
   const feed = (texts: readonly string[], more: Partial<ChangesPulled> = {}): void =>
     group.take({ ...noChanges(`p${++parts}`), changes: texts.map(changeOf), ...more })
   const pass = (ms: number): void => {
@@ -63,7 +63,7 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
     }
   }
   const pending = (): string[] => (group.kept().pending ?? []).map(({ key }) => key)
-  return { group, feed, pass, member, pending, repeatsToMs, takeReads: () => reads.splice(0).map(key => key.slice(2)) }
+  return { group, feed, pass, member, pending, takeReads: () => reads.splice(0).map(key => key.slice(2)) }
 }
 
 const keysReport = (handled: string[], begun: string[], isLate = false) => ({
@@ -275,28 +275,59 @@ t.test(
   }
 )
 
-t.test('feed group: members of another host are awaited → nothing is lent until each has reported or lapsed', async t => {
-  const { group, feed, member, pass, takeReads } = rig()
+t.test('feed group: members of another host are awaited → the wait ends when each has reported or lapsed', async t => {
+  const { group, feed, member, pass, takeReads } = rig({ awaited: ['busy', 'idle', 'dead'] })
   const [busy, idle] = [member('busy', 7), member('idle', 8)]
-  group.await(['busy', 'idle', 'dead'], leaseMs)
-  feed(['a2', 'b1'])
+  group.limitWait(hostLeaseMs, leaseMs)
   t.same(idle.ask({ report: keysReport(['b1'], []) }), [])
   pass(leaseMs - 1)
-  t.same([busy.renew(0, 1, { report: keysReport([], ['a1']) }), idle.ask()], [true, []])
+  t.same([busy.renew(0, 1, { report: keysReport([], ['a1']) }), idle.ask(), group.isAwaiting], [true, [], true])
   pass(1)
+  feed(['a2', 'b1'])
   t.same([idle.ask(), idle.ask(), busy.ask({ report: keysReport(['a1'], []) }), takeReads()], [['b1'], [], ['a2'], []])
 })
 
+t.test(
+  'feed group: a member reports while its former host still has a lease → it stays awaited until it cannot return',
+  async t => {
+    for (const then of ['confirms a reply', 'renews later', 'leaves'] as const) {
+      const { group, member, pass } = rig({ awaited: ['moved'] })
+      const moved = member('moved', 7)
+      const renew = (): boolean => moved.renew(0, 1, { report: keysReport([], ['a1']) })
+      group.limitWait(hostLeaseMs, leaseMs)
+      pass(hostLeaseMs - 1)
+      t.same([renew(), group.isAwaiting], [true, true], then)
+      if (then === 'confirms a reply') {
+        moved.ask()
+        t.ok(group.isAwaiting, 'the reply may be lost')
+        moved.ask()
+      }
+      if (then === 'renews later') {
+        pass(1)
+        renew()
+      }
+      if (then === 'leaves') group.leaves(moved.share(), 1)
+      t.notOk(group.isAwaiting, then)
+    }
+  }
+)
+
+t.test('feed group: the claim is not stored yet → the wait for members has no end', async t => {
+  const { group, pass } = rig({ awaited: ['dead'] })
+  pass(10 * leaseMs)
+  t.ok(group.isAwaiting)
+})
+
 t.test('feed group: an awaited member renews without its keys → all keys wait for it', async t => {
-  const { group, feed, member, pass } = rig()
-  const [busy, idle] = [member('busy', 7), member('idle')]
-  group.await(['busy'], leaseMs)
-  feed(['a2'])
+  const { group, member, pass } = rig({ awaited: ['busy'] })
+  const busy = member('busy', 7)
+  group.limitWait(hostLeaseMs, leaseMs)
   for (let count = 0; count < 3; count++) {
     pass(leaseMs - 1)
-    t.same([busy.renew(0, 1), idle.ask()], [true, []])
+    t.same([busy.renew(0, 1), group.isAwaiting], [true, true])
   }
-  t.same(busy.ask(), ['a2'])
+  busy.ask()
+  t.notOk(group.isAwaiting)
 })
 
 t.test('feed group: a member reports keys that no host has kept for it → they are read again', async t => {
@@ -356,58 +387,10 @@ t.test('feed group: a skipped expiry is read again after its purge → it stays 
   t.same([group.hasNews('one'), group.position], [false, 'p2'])
 })
 
-t.test('feed group: the wait for a member of another host ends → what that host may have lent is marked as repeated', async t => {
-  for (const ending of ['asks', 'renews', 'leaves', 'dies'] as const) {
-    const { group, feed, member, pass, repeatsToMs } = rig()
-    const [moved, other] = [member('moved', 7), member('other')]
-    group.await(['moved'], leaseMs)
-    feed(['a1'])
-    if (ending === 'asks') group.asks(moved.share({ report: keysReport(['a1'], []) }))
-    if (ending === 'renews') group.renews(moved.share(), { ...keysReport(['a1'], []), keeps: 0 })
-    if (ending === 'leaves') group.leaves(moved.share({ report: keysReport(['a1'], []) }), 1)
-    if (ending === 'dies') pass(leaseMs)
-    t.same(repeatsToMs, [ending === 'dies' ? 2 * leaseMs : leaseMs], ending)
-    pass(leaseMs)
-    feed(['b1'])
-    group.asks(other.share())
-    const marks = group.give('other', 1).changes.map(change => [valueOf(change), change.isRepeated])
-    t.same(Object.fromEntries(marks), { a1: true, b1: false }, ending)
-  }
-})
-
-t.test('feed group: a key changes during the wait for a member of another host → only its latest value is lent', async t => {
-  const { group, feed, member } = rig()
-  group.await(['moved'], leaseMs)
-  feed(['a1', 'b1', 'a2'])
-  group.asks(member('moved', 7).share())
-  t.same(group.give('moved', 1).changes.map(valueOf), ['a2', 'b1'])
-})
-
-t.test(
-  'feed group: a member that no record names renews before anything is lent → it holds its key, which is read again',
-  async t => {
-    const { feed, member, takeReads } = rig()
-    const [stranger, other] = [member('stranger', 7), member('other')]
-    t.same([stranger.renew(0, 1, { report: keysReport([], ['a1']) }), takeReads()], [true, ['a']])
-    feed(['a2'])
-    t.same([other.ask(), stranger.ask({ report: keysReport(['a1'], []) })], [[], ['a2']])
-  }
-)
-
-t.test('feed group: late work is reported with a leave → only the report of a former host marks other changes', async t => {
-  for (const name of ['ended', formerHost]) {
-    const { group, member, repeatsToMs, takeReads } = rig()
-    group.leaves(member(name, 7).share({ leavesAfter: 1, report: keysReport(['a1'], [], true) }), 1)
-    t.same([takeReads(), repeatsToMs], [['a'], name === formerHost ? [leaseMs] : []], name)
-  }
-})
-
-t.test('feed group: a member reports after a reset → new changes are not marked as repeated', async t => {
-  const { group, feed, member, repeatsToMs } = rig()
-  group.await(['own'], leaseMs, true)
-  feed(['a1'])
-  group.asks(member('own', 7).share())
-  t.same([repeatsToMs, group.give('own', 1).changes.map(change => change.isRepeated)], [[], [false]])
+t.test('feed group: a member that has left, or a host of 0.9.0, reports late work → its key is read again', async t => {
+  const { group, member, takeReads } = rig()
+  group.leaves(member('ended', 7).share({ leavesAfter: 1, report: keysReport(['a1'], [], true) }), 1)
+  t.same(takeReads(), ['a'])
 })
 
 t.test('feed group: large changes are not confirmed → the group stops reading at 16 MB', async t => {
