@@ -1,16 +1,17 @@
 import { type Fault, fault } from '../../model/fault.ts'
 import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/moves/healing.ts'
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
-import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
+import { type HealingTerms, isDoubted, isGone, type Member, ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
-import { leavesTwo, suitsTwo } from '../../model/moves/ring-of-two.ts'
+import { knowsEpoch } from '../../model/moves/ring-change.ts'
+import { dataBytesOf, isOutageOf, leavesTwo, type Outage, suitsTwo } from '../../model/moves/ring-of-two.ts'
 import { otherDatacenters } from '../../model/ring/datacenter.ts'
 import { wireOfHealingToTwo, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, postponedMsOf, takeRingEvent } from './gossip-changes.ts'
 import type { HealingStatus } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
+import { type GossipContext, type GossipState, publishSoon, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
 
 /* Counts for how long members are down, and carries out what `judgeHealing` decides. See docs/decisions/0055-healing.md. */
 
@@ -39,6 +40,7 @@ export function healingRound(state: GossipState, context: GossipContext): void {
   const counted = state.down.size === 0 || !isOnAnywhere(state) ? [] : countedIn(ringRowsOf(state))
   healing.downMs = new Map(counted.map(({ uid }) => [uid, (healing.downMs.get(uid) ?? -passedMs) + passedMs]))
   countPostponement(state, passedMs, context)
+  followOutage(state, context)
   const verdict = verdictOf(state, context)
   const status = healingStatusOf(state, context, verdict)
   if (status?.host !== undefined && status.text !== healing.status?.text)
@@ -51,6 +53,37 @@ export function healingRound(state: GossipState, context: GossipContext): void {
 
 function isOnAnywhere({ members }: GossipState): boolean {
   return members.members.some(({ healing }) => (healing?.afterMs ?? 0) > 0 || healing?.postponement !== undefined)
+}
+
+/** Keeps the size of the data from when one of three owners fell silent, also across restarts. `healToTwo` counts growth from it. */
+function followOutage(state: GossipState, context: GossipContext): void {
+  const { healing } = state
+  const absent = healing.outage && state.members.get(healing.outage.uid)
+  if (absent === undefined || !isOutageOf(absent, healing.outage)) {
+    // An outage that is over may stay in the file, since it fits no later incarnation.
+    healing.outage = newOutage(state)
+    healing.isOutageSaved = false
+  } else if (absent.state === 'down' && !healing.isOutageSaved) {
+    healing.isOutageSaved = true
+    state.file.changed('nothing')
+    publishSoon(state, context)
+  }
+}
+
+function newOutage(state: GossipState): Outage | undefined {
+  if (state.suspected.size + state.down.size === 0 || !isOnAnywhere(state)) return undefined
+  const owners = ringMembers(ringRowsOf(state))
+  const absent = owners.find(owner => isDoubted(owner.state))
+  const survivors = owners.filter(owner => !isDoubted(owner.state))
+  if (absent === undefined || owners.length !== 3 || survivors.length !== 2) return undefined
+  if (!survivors.every(survivor => hasMeasured(state, survivor))) return undefined
+  return { uid: absent.uid, incarnation: absent.incarnation, dataBytes: dataBytesOf(survivors) }
+}
+
+/** Whether the row has the figures of a running host, not those of a file. A host asks for them before its threads get a ring. */
+function hasMeasured({ uid, room, heard, epoch }: GossipState, member: Member): boolean {
+  if (member.uid === uid) return room.isMeasured
+  return heard.get(member.uid)?.incarnation === member.incarnation && knowsEpoch(member, epoch)
 }
 
 function announceSetting(state: GossipState, context: GossipContext): void {
@@ -119,7 +152,8 @@ function verdictOf(state: GossipState, { resources }: GossipContext): HealingVer
     replicaCounts: replicaCountsIn(table, cluster.replicas),
     writeQuorums: writeQuorumsIn(table),
     hasOtherDatacenters: otherDatacenters(state.members.members, state.dc).length > 0,
-    promised
+    promised,
+    outage: healing.outage
   })
 }
 

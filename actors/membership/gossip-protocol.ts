@@ -5,6 +5,7 @@ import type { HostRun, RunHistory } from '../../model/membership/host-run.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
 import type { HostState, Member } from '../../model/membership/membership.ts'
+import type { Outage } from '../../model/moves/ring-of-two.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
 import type { StagedChange, WantedChange } from '../../model/moves/staged-plan.ts'
 import type { Placement } from '../../model/ring/teams.ts'
@@ -49,6 +50,8 @@ export interface ClusterState {
   readonly promised?: Promised | undefined
   /** The latest run of each member, by uid. This host's own run is listed once it is confirmed. */
   readonly runs?: readonly (readonly [uid: number, run: HostRun])[]
+  /** Releases up to 0.9.0 ignore it, and save none. */
+  readonly outage?: Outage | undefined
 }
 
 /**

@@ -59,6 +59,7 @@ export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipCo
     ...(speaks(state, wireOfCheckedChanges) && { size, hold: before?.hold })
   }
   if (before === undefined || differs(state, before, disk, size)) announce(state, { disk }, context)
+  state.room.isMeasured = true
   if (disk.size !== undefined) judgeJoin(state, size, size.freeBytes + ownBytes, context)
 }
 

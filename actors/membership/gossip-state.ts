@@ -9,6 +9,7 @@ import { type Brief, briefOf, type MemberList } from '../../model/membership/mem
 import { isGone, type Member, withState } from '../../model/membership/membership.ts'
 import type { NetworkHealth } from '../../model/membership/network-health.ts'
 import type { ProbeOrder } from '../../model/membership/probe-order.ts'
+import type { Outage } from '../../model/moves/ring-of-two.ts'
 import type { Plan } from '../../model/moves/staged-plan.ts'
 import type { OwnState } from '../../model/moves/step/draft.ts'
 import type { Suspicion, LocalHealth } from '../../model/membership/suspicion.ts'
@@ -190,6 +191,9 @@ export interface HealingCount {
   /** For how long each member has been down without a break, by uid. */
   downMs: Map<number, number>
   postponement: { readonly id: number; readonly passedMs: number }
+  /** Noted when the host is suspected, and saved once it is down. */
+  outage: Outage | undefined
+  isOutageSaved: boolean
   /** As of the last round. */
   status?: HealingStatus | undefined
 }
@@ -198,6 +202,8 @@ export interface HealingCount {
 export interface RoomWatch {
   /** When the disk was last measured. */
   askedMs: number
+  /** Until the first measurement, this host's row has the figures of its file. */
+  isMeasured: boolean
   /** Whether this newcomer's join was found to fit, with the figures of all owners. */
   isEstimated: boolean
   /** Set once the disk has run full during a join. */
@@ -317,7 +323,7 @@ export function commit(state: GossipState): void {
 }
 
 function stateToSave(
-  { uid: own, members, table, own: { promised }, run, farewells, present }: GossipState,
+  { uid: own, members, table, own: { promised }, run, farewells, present, healing: { outage } }: GossipState,
   cluster: ClusterShape
 ): ClusterState {
   const runs = [...run.known].filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
@@ -325,7 +331,7 @@ function stateToSave(
   const isUnannounced = ({ uid, state, standing }: Member): boolean =>
     uid === own && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0
   const rows = members.members.map(member => (isUnannounced(member) ? withState(member, 'leaving') : member))
-  const state = { cluster, members: rows, table, ...(runs.length === 0 ? {} : { runs }) }
+  const state = { cluster, members: rows, table, ...(runs.length === 0 ? {} : { runs }), ...(outage && { outage }) }
   return promised === undefined ? state : { ...state, promised }
 }
 

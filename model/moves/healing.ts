@@ -12,7 +12,7 @@ import {
   type Promised,
   promisedChange
 } from './ring-change.ts'
-import { isWaitingHarmful, namesOf, type RingOfTwoFacts, whyNotTwo } from './ring-of-two.ts'
+import { isWaitingHarmful, namesOf, type Outage, type RingOfTwoFacts, whyNotTwo } from './ring-of-two.ts'
 import type { StagedChange } from './staged-plan.ts'
 
 /* When and how a datacenter goes on without a host that stays down. See docs/decisions/0055-healing.md. */
@@ -29,6 +29,8 @@ export interface HealingFacts extends RingOfTwoFacts {
   /** Each n that a bucket has. */
   readonly replicaCounts: readonly number[]
   readonly promised: Promised | undefined
+  /** Undefined until the survivors have measured their disks. */
+  readonly outage?: Outage | undefined
 }
 
 export type HealingVerdict =
@@ -144,7 +146,7 @@ function whoMayHaveEnded(subject: Member, promised: Promised, members: readonly 
 
 /** @returns the change that takes the subject out, or why there is none */
 function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): StagedChange | string {
-  const { members, replicaCounts, shape } = facts
+  const { members, replicaCounts, shape, outage } = facts
   const { uid, name, zone } = subject
   if (!isOwner(subject, members)) return { kind: 'remove', uid }
   if (replicaCounts.includes(1)) return `a bucket has n = 1, so ${name} has the only copy of some keys`
@@ -165,7 +167,7 @@ function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): Staged
   if (others.length < needed) {
     const tooFew = `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
     if (others.length > 2) return tooFew
-    const why = whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others) ? undefined : ampleRoomText)
+    const why = whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others, outage) ? undefined : ampleRoomText)
     if (why !== undefined) return `${tooFew}; ${why}`
   } else if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
   const full = others.filter(

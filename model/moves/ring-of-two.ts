@@ -46,14 +46,31 @@ export function suitsTwo(w: number): boolean {
   return w === 0 || w === 2
 }
 
+/** The absence of one of three owners. It is over once that host has a later incarnation. */
+export interface Outage {
+  readonly uid: number
+  readonly incarnation: number
+  /** The `dataBytesOf` the two survivors when it began. */
+  readonly dataBytes: number
+}
+
+export function isOutageOf({ uid, incarnation, state }: Member, outage: Outage | undefined): outage is Outage {
+  return outage?.uid === uid && outage.incarnation === incarnation && !isGone(state)
+}
+
+/** Each of three hosts has all keys. The largest copy counts, so that a host that only catches up does not seem to grow. */
+export function dataBytesOf(survivors: readonly Member[]): number {
+  return Math.max(0, ...survivors.map(({ healing }) => healing?.disk?.dataBytes ?? 0))
+}
+
 /**
- * Whether a survivor has grown by more than the room that it has left, or has none. Each of three hosts has all keys, and the row
- * of the absent one keeps its size from before the outage. So a restart forgets nothing.
+ * Whether the data has grown by more than the room that a survivor has left, or a survivor has none. The size in the absent host's
+ * row says nothing about that: after a restart it comes from a file, and may be of any age.
  */
-export function isWaitingHarmful(absent: Member, survivors: readonly Member[]): boolean {
-  const beforeBytes = absent.healing?.disk?.dataBytes ?? 0
+export function isWaitingHarmful(absent: Member, survivors: readonly Member[], outage: Outage | undefined): boolean {
+  const grownBytes = isOutageOf(absent, outage) ? dataBytesOf(survivors) - outage.dataBytes : 0
   const disks = survivors.flatMap(({ healing }) => healing?.disk ?? [])
-  return disks.some(({ dataBytes, roomBytes }) => roomBytes === 0 || dataBytes - beforeBytes > roomBytes)
+  return disks.some(({ roomBytes }) => roomBytes === 0 || grownBytes > roomBytes)
 }
 
 /** Whether healing that removes the subject is healing to two. A host that waits to leave is still an owner then. */

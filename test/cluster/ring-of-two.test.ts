@@ -8,6 +8,7 @@ import { connect } from '../../api/client/client.ts'
 import { StoreError } from '../../api/requests/errors.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { unlessMounting } from '../abilities.ts'
 import { ask } from './cluster-rig.ts'
 import { mounted } from './full-disk.ts'
@@ -118,4 +119,29 @@ t.test('healToTwo: it is postponed until both disks have only the room for delet
     (await cluster()).hosts.flatMap(({ name, state }) => (state === 'up' ? name : [])),
     ['host-1', 'host-2']
   )
+})
+
+t.test('healToTwo: all hosts are killed with disks half full, and one stays off → it keeps its place', options, async t => {
+  const { site, disks, store, launch, cluster } = await smallCluster(t)
+  const files = store.bucket('files')
+  let keys = 0
+  while (keys * sessionBytes < 0.42 * diskBytes) {
+    const add = () => files.setBytes(`f${keys++}`, randomBytes(sessionBytes), { w: 3 })
+    await Promise.all([...Array.from({ length: sessionsAtOnce }, add), pause(roundMs / 2)])
+  }
+  await site.kill(1, 2, 3)
+  for (const host of [1, 2]) await launch(host)
+  await site.untilDown(3)
+
+  const saved = (host: number) => clusterFileIn(join(disks[host - 1]!, 'data')).load()!
+  await until('both have saved the outage', () => [1, 2].every(host => saved(host).outage !== undefined), stepMsMax)
+  const { dataBytes } = saved(1).outage!
+  t.ok(dataBytes > 0.95 * keys * sessionBytes, `the outage began with ${dataBytes} bytes`)
+  console.log(keys * sessionBytes, JSON.stringify([saved(1).outage, saved(1).members.map(m => m.healing)]))
+  t.match((await cluster()).healing?.detail, /healToTwo acts once a disk has grown/)
+
+  await site.kill(2)
+  await launch(3)
+  await site.untilDown(2)
+  await until('hosts 1 and 3 serve reads', () => files.getBytes('f0').then(Boolean, () => false), stepMsMax)
 })

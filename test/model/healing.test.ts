@@ -20,12 +20,13 @@ const inZones = (zones: string): Row[] => zones.split('').map((zone, at) => ({ z
 const hostsOf = (rows: readonly Row[]): Member[] =>
   rows.map((row, at) => newHost(`h${at + 1}`, at + 1, { healing: { afterMs: 100 }, ...row }))
 
-/** h1 has been down for 40 ms. */
+/** h1 has been down for 40 ms. The others had 600 bytes before. */
 function judged(rows: readonly Row[], more: Partial<HealingFacts> = {}): string | undefined {
   const hosts = hostsOf(rows)
   const members = hosts.map(host => ({ ...host, seen: membershipEpoch(hosts) }))
   const facts = { members, shape, downMs: new Map([[1, 40]]), postponedMs: 0, replicaCounts: [3], promised: undefined }
-  const verdict = judgeHealing({ ...facts, writeQuorums: new Map(), hasOtherDatacenters: false, ...more })
+  const outage = { uid: 1, incarnation: hosts[0]!.incarnation, dataBytes: 600 }
+  const verdict = judgeHealing({ ...facts, outage, writeQuorums: new Map(), hasOtherDatacenters: false, ...more })
   if (verdict?.stands !== 'waiting') return verdict?.stands === 'blocked' ? verdict.why : verdict?.stands
   return `${verdict.keeper.name}: ${verdict.change.kind} h${verdict.change.uid} in ${verdict.leftMs}`
 }
@@ -125,7 +126,7 @@ t.test('bar: a host is removed or being removed → barred, until it uses the sa
 })
 
 const version = versionWithRange('0')
-/** A host with `healToTwo`. The absent one had 600 bytes. */
+/** A host with `healToTwo`. */
 function willing(dataBytes: number, roomBytes: number, writeQuorum = 0): Row {
   return { version, healing: { afterMs: 100, disk: { dataBytes, roomBytes }, toTwo: true, writeQuorum } }
 }
@@ -139,6 +140,15 @@ t.test('healToTwo: a survivor has grown by more than its room, or has none → t
   t.equal(judged([{ ...disk(1_000), version, ...down }, filling, filling]), 'h2: remove h1 in 60', 'the absent host has it off')
   t.equal(judged([absent, { ...filling, zone: 'b' }, { ...filling, zone: 'c' }]), 'h2: remove h1 in 60', 'with three zones')
   t.equal(judged([absent, filling, filling], { writeQuorums: new Map([[2, 'b']]) }), 'h2: remove h1 in 60')
+})
+
+t.test('healToTwo: the size in the absent host’s row is outdated → only growth in this outage counts', async t => {
+  const waits = /healToTwo acts once a disk has grown/
+  t.match(judged([{ ...willing(0, 1_000), ...down }, willing(600, 500), willing(600, 500)]), waits)
+  t.equal(judged([{ ...willing(9_000, 1_000), ...down }, filling, filling]), 'h2: remove h1 in 60')
+  t.match(judged([absent, filling, filling], { outage: undefined }), waits)
+  t.match(judged([{ ...absent, incarnation: 7 }, filling, filling], { outage: { uid: 1, incarnation: 6, dataBytes: 0 } }), waits)
+  t.equal(judged([absent, filling, willing(600, 0)], { outage: undefined }), 'h2: remove h1 in 60', 'a disk is full')
 })
 
 t.test('healToTwo: a newcomer waits → it replaces the host, unless it lacks room', async t => {

@@ -44,6 +44,88 @@ t.test('healToTwo: disks fill to a half → status says what it waits for, and t
   t.equal(await detail(), 'h3 is down, and will be removed by healToTwo')
 })
 
+const waits = /healToTwo acts once a disk has grown/
+const acts = /will be removed by healToTwo/
+const detailsOf = (rig: SmallDisks) =>
+  Promise.all(rig.site.running.map(async host => (await rig.site.admin(host, 'plan', {})).healing?.detail))
+
+/** Each key takes about 2 % of a disk, and the marks are at 80 %. */
+async function disksWith(keys: number): Promise<SmallDisks> {
+  const rig = new SmallDisks([100, 100, 100], { healAfterMs: 600_000, healToTwo: true })
+  await rig.fill('files', keys)
+  rig.site.wait(5_000)
+  return rig
+}
+
+/** All running hosts lose power, and h1 and h2 start again. */
+function cutPower(rig: SmallDisks, meanwhile = (): void => {}): void {
+  for (const host of rig.site.running) rig.cluster.kill(host, true)
+  meanwhile()
+  rig.cluster.start('h1')
+  rig.start('h2')
+}
+
+t.test('healToTwo: a power cut with disks half full, and one host stays off → it is removed only after growth', async t => {
+  const rig = await disksWith(24)
+  cutPower(rig)
+  fits(t, await detailsOf(rig), [waits, waits])
+  await rig.fill('files', 10)
+  rig.site.wait(5_000)
+  fits(t, await detailsOf(rig), [acts, acts])
+})
+
+t.test('healToTwo: the survivors lose power during the outage → the growth before that still counts', async t => {
+  const rig = await disksWith(8)
+  rig.kill('h3')
+  await rig.fill('files', 12)
+  cutPower(rig)
+  fits(t, await detailsOf(rig), [waits, waits])
+  await rig.fill('files', 6)
+  rig.site.wait(5_000)
+  fits(t, await detailsOf(rig), [acts, acts])
+})
+
+t.test('healToTwo: the host returns, and fails again → the growth of its first outage no longer counts', async t => {
+  const rig = await disksWith(2)
+  rig.kill('h3')
+  await rig.fill('files', 22)
+  rig.site.wait(5_000)
+  fits(t, await detailsOf(rig), [acts, acts])
+  rig.start('h3')
+  cutPower(rig)
+  fits(t, await detailsOf(rig), [waits, waits])
+})
+
+t.test('healToTwo: a survivor was away before the power cut → what it catches up on is no growth', async t => {
+  const rig = await disksWith(0)
+  rig.kill('h1')
+  await rig.fill('files', 24)
+  cutPower(rig)
+  t.ok(rig.cluster.simulation.runUntil(() => rig.shareOf('h1') > 0.45, 500_000, 1_000))
+  rig.site.wait(5_000)
+  fits(t, await detailsOf(rig), [waits, waits])
+})
+
+for (const dataBytes of [0, 1_000_000])
+  t.test(`healToTwo: files as 0.9.0 wrote them, with a host down and sizes of ${dataBytes} → growth counts from the start`, async t => {
+    const rig = await disksWith(24)
+    rig.kill('h3')
+    cutPower(rig, () => {
+      for (const machine of rig.cluster.machines) {
+        const { outage: _, ...saved } = machine.saved!
+        const members = saved.members.map(row => ({
+          ...row,
+          healing: { ...row.healing!, disk: { ...row.healing!.disk!, dataBytes } }
+        }))
+        Object.assign(machine, { saved: { ...saved, members } })
+      }
+    })
+    fits(t, await detailsOf(rig), [waits, waits])
+    await rig.fill('files', 10)
+    rig.site.wait(5_000)
+    fits(t, await detailsOf(rig), [acts, acts])
+  })
+
 for (const at of ['h1', 'h3'])
   for (const acceptsLoss of [false, true])
     t.test(
