@@ -13,6 +13,7 @@ import {
   ttlSecondsFrom
 } from '../actors/coordinator/option-table.ts'
 import { fault, isFault, type Fault } from '../model/fault.ts'
+import { unixTimeHint } from '../model/unix-time.ts'
 
 export type StoreOperation = 'get' | 'put' | 'delete'
 
@@ -44,7 +45,7 @@ export class OptionsReader {
   take(name: string, value: string, shownAs: string): boolean | Fault {
     if (name === ttlOption.name) {
       this.ttlSeconds = ttlSecondsFrom(ttlFromText(value)) ?? 0
-      return this.ttlSeconds !== 0 || badParameter(shownAs, value, ttlOption.expected)
+      return this.ttlSeconds !== 0 || badParameter(shownAs, value, ttlOption.expected + unixTimeHint(value))
     }
     const type = typesByName.get(name)
     if (type === undefined) return false

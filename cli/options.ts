@@ -16,6 +16,7 @@ import { printable } from '../api/wording.ts'
 import { isFault } from '../model/fault.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
+import { ttlIn, unixTimeHint } from '../model/unix-time.ts'
 import { ageOf } from '../ops/age-text.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
 import { type CredentialFlags, natsAccessOf, tlsOf, tokenOf } from './connection/credentials.ts'
@@ -23,6 +24,7 @@ import type { DirectoryFlags } from './connection/directory-store.ts'
 import { UsageError, type Terminal } from './terminal.ts'
 import { bytesOfBase64, keyOfLine } from './text/pair-text.ts'
 import { type SilentHost, silenceText } from './text/silent-host.ts'
+import { checkSeconds } from '../api/client/duration-warnings.ts'
 
 const namesMax = 64
 
@@ -165,11 +167,16 @@ export function ifMatchOption(): Option {
   return new Option('--if-match <ETAG>', 'only if the value has this ETag, from the --json of a read or write; * for any value')
 }
 
+/** Warns of a Unix time in place of a `ttl`, in the form of a command. The client then gives no warning of its own. */
+export function checkTtl({ errors }: Terminal, bucket: string, ttl: unknown, placeOf = ttlIn): void {
+  checkSeconds(ttl, placeOf, bucket, text => void errors.write(`warning: ${text}\n`))
+}
+
 /** `--ttl`, for commands that write a single key. */
 export function ttlOption(): Option {
   return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s)`).argParser(text => {
     const ttl = ttlFromText(text)
-    if (ttlSecondsFrom(ttl) === undefined) throw new InvalidArgumentError(`Expected ${timeToLive.expected}.`)
+    if (ttlSecondsFrom(ttl) === undefined) throw new InvalidArgumentError(`Expected ${timeToLive.expected}${unixTimeHint(text)}.`)
     return ttl
   })
 }

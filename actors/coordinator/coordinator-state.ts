@@ -2,6 +2,7 @@ import type { Message, Ref, UndeliveredReason } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { QuorumNeeds } from '../../model/quorum.ts'
+import type { UnixTimeWarnings } from '../../model/unix-time.ts'
 import type { ActorSpec, Context } from '../../runtime/actor.ts'
 import type { IdTable } from '../../runtime/id-table.ts'
 import type { Counter, Histogram } from '../../runtime/metrics/metrics.ts'
@@ -70,6 +71,7 @@ export interface CoordinatorState {
   bytes: number
   readonly admission: RequestAdmission
   readonly lateWrites: LateWrites
+  readonly unixTimes: UnixTimeWarnings
   readonly limits: BucketLimits
   nextOperation: number
   /** Operations with lower numbers started under the previous ring, and some are still in flight; undefined if none are. */
@@ -106,6 +108,7 @@ export interface CoordinatorFigures {
   readonly put: Histogram
   readonly deleted: Counter
   readonly setsRepeated: Counter
+  readonly unixTtls: Counter
   readonly expiredDropped: Counter
   readonly buckets: BucketRequests
   readonly peeked: Counter

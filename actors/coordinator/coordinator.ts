@@ -1,5 +1,6 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
+import { UnixTimeWarnings } from '../../model/unix-time.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
@@ -78,6 +79,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       bytes: 0,
       admission: new RequestAdmission(),
       lateWrites: new LateWrites(metrics),
+      unixTimes: new UnixTimeWarnings(),
       limits: new BucketLimits(context.resources.shared.use, context),
       nextOperation: 1,
       settling: undefined,
@@ -104,6 +106,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         put: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'put' }),
         deleted: metrics.counter('deletes_total', 'Deletes, which request_seconds counts as puts'),
         expiredDropped: metrics.counter('expired_dropped_total', 'Expired values that writes dropped from full keys'),
+        unixTtls: metrics.counter('writes_unix_ttl_total', 'Writes whose ttl looks like a Unix time, and so lasts for decades'),
         setsRepeated: metrics.counter('sets_repeated_total', 'Sets that read a quorum and were written again'),
         buckets: new BucketRequests(metrics),
         peeked: metrics.counter('peeks_total', 'Replicas that clients read directly'),

@@ -1,6 +1,7 @@
 import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import { isInternalKey } from '../../model/probe-key.ts'
+import { isLikeUnixTime, ttlIn } from '../../model/unix-time.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
 import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type RoutedRequest } from './coordinator-state.ts'
@@ -82,6 +83,10 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
   }
   const routed = take(state, request, route, context)
   if ('code' in routed) return routed
+  if (request.kind === 'put' && isLikeUnixTime(request.ttlSeconds) && request.isRestore !== true) {
+    state.figures.unixTtls.add()
+    state.unixTimes.check(ttlIn(route.bucket), request.ttlSeconds, context.log)
+  }
   if (route.properties.type === 'consistent') return decide(state, routed, context)
   return request.kind === 'get'
     ? get(state, routed as RoutedRequest<GetRequest>, context)

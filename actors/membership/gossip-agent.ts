@@ -191,7 +191,13 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     logged: new Set(),
     absences: new Map(),
     isClockApart: false,
-    healing: { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 }, outage: isMember ? known.outage : undefined, isOutageSaved: true },
+    healing: {
+      countedMs: context.now(),
+      downMs: new Map(),
+      postponement: { id: 0, passedMs: 0 },
+      outage: isMember ? known.outage : undefined,
+      isOutageSaved: true
+    },
     room: { askedMs: Number.NEGATIVE_INFINITY, isMeasured: false, isEstimated: false },
     figures: figuresOf(context)
   }

@@ -4,6 +4,7 @@ import { lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership/membership.ts'
 import { wireOfRecovery, wireOfResizes } from '../../model/wire-version.ts'
+import { isLikeUnixTime, ttlPropertyOf, unixTimeText } from '../../model/unix-time.ts'
 import { type BucketEntry, changesAfter, isBlend, mergeEntries } from '../ring/bucket-entry.ts'
 import {
   type BucketTable,
@@ -27,6 +28,7 @@ import {
   type GossipContext,
   type GossipState,
   hasSettled,
+  isFirst,
   isLivingOther,
   refuse,
   speaks
@@ -101,6 +103,9 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
   }
   assert(known === undefined || !isBlend(known, entry), 'a change of properties includes all changes that its host knew')
   announce(state, { [bucket]: entry }, context)
+  const { ttl = 0 } = message.properties
+  if (isLikeUnixTime(ttl) && isFirst(state, ttlPropertyOf(bucket)))
+    context.log.warn({}, unixTimeText(ttlPropertyOf(bucket), ttl, 'seconds'))
   return undefined
 }
 

@@ -5,6 +5,8 @@ import type { Bucket } from '../client/bucket.ts'
 import { bad, yieldingRead } from '../client/operation-options.ts'
 import { anyValue } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, secondsOf, withDefaults } from './adapted-bucket.ts'
+import { ttlIn } from '../../model/unix-time.ts'
+import { checkMilliseconds } from '../client/duration-warnings.ts'
 
 export interface CarillonStoreOptions {
   readonly store: AdaptedStore
@@ -130,6 +132,7 @@ export class CarillonStore extends session.Store {
   }
 
   #ttlOf({ cookie }: SessionData): number {
+    checkMilliseconds(cookie?.originalMaxAge, "maxAge of a session's cookie", ttlIn(this.#bucket.name))
     return cookie?.expires ? secondsOf(new Date(cookie.expires).getTime() - Date.now()) : this.#settings.ttl
   }
 

@@ -5,6 +5,8 @@ import type { Bucket } from '../client/bucket.ts'
 import { bad, checkNames, yieldingRead } from '../client/operation-options.ts'
 import { anyValue, type ValueCodec } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, fitsKey, hashOf, secondsOf, valueIn } from './adapted-bucket.ts'
+import { ttlIn } from '../../model/unix-time.ts'
+import { checkMilliseconds } from '../client/duration-warnings.ts'
 
 export interface KeyvCarillonOptions {
   /** Default: `keyv`. */
@@ -49,6 +51,7 @@ export class KeyvCarillon extends EventEmitter {
   readonly #bucket: Bucket
   /** Whether the last set of a key succeeds. It stays here until it has, or until the value before it is deleted. */
   readonly #unconfirmed = new Map<string, Promise<boolean>>()
+  readonly #ttlPlace: string
   #hasWarnedOfSize = false
 
   /** @throws {BadRequest} */
@@ -57,6 +60,7 @@ export class KeyvCarillon extends EventEmitter {
     checkNames(options, ['bucket'])
     // Keys are set again after a delete, so a failed delete that turns up late must not hide the newer value.
     this.#bucket = bucketOf(store, options.bucket ?? 'keyv', 'new KeyvCarillon(store)', textAsIs).withWinningDeletes('older')
+    this.#ttlPlace = ttlIn(this.#bucket.name)
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
@@ -176,6 +180,7 @@ export class KeyvCarillon extends EventEmitter {
   async #write(names: readonly string[], entries: readonly Entry[]) {
     const operations = entries.map(({ key, value, ttl }, at): Operation<unknown> => {
       const [name, ms] = [names[at]!, millisecondsOf(ttl)]
+      checkMilliseconds(ms, this.#ttlPlace)
       if (ms < 0) return { op: 'delete', key: name }
       const stored = name.startsWith(this.#prefix + hashMark) ? JSON.stringify({ key, value }) : value
       return { op: 'set', key: name, value: stored, ttl: ms === 0 ? undefined : secondsOf(ms) }

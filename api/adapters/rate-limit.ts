@@ -2,6 +2,8 @@ import type { ClientRateLimitInfo, Options, Store } from 'express-rate-limit'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
 import { type AdaptedStore, bucketOf, fitsKey, hashOf, secondsOf, withDefaults } from './adapted-bucket.ts'
+import { ttlIn } from '../../model/unix-time.ts'
+import { checkMilliseconds } from '../client/duration-warnings.ts'
 
 export interface CarillonStoreOptions {
   readonly store: AdaptedStore
@@ -76,6 +78,7 @@ export class CarillonStore implements Store {
   init({ windowMs, limit }: { readonly windowMs: number | string } & Partial<Pick<Options, 'limit'>>): void {
     // It may be text from an environment variable.
     this.#windowMs = Number(windowMs)
+    checkMilliseconds(this.#windowMs, 'windowMs of a rate limit', ttlIn(this.#bucket.name))
     const isByLimit = !this.#hasOwnPrefix && limit !== undefined && typeof limit !== 'function'
     this.#limiter = isByLimit ? `${limit}/${windowMs}` : `${windowMs}`
     if (!this.#hasOwnPrefix) this.prefix = `${this.#keyPrefix}${this.#limiter}:`

@@ -9,6 +9,7 @@ import { limits } from '../../model/limits.ts'
 import { live } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
+import { ttlPropertyOf } from '../../model/unix-time.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
 import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from '../requests/abort.ts'
@@ -90,6 +91,7 @@ import {
 import { JsonCodec, ownBytesOf, type EncodedValue, type ValueCodec } from './values/value-codec.ts'
 import { type DeletesHide, deletesIn, leavingTombstone, withoutDeleted } from './values/winning-deletes.ts'
 import type { StoreWatch, WatchOptions } from './watches/watch.ts'
+import { checkSeconds } from './duration-warnings.ts'
 
 /** A host waits up to this long for the others to learn of a new type or n, before it answers. */
 const spreadMs = 4_000
@@ -179,7 +181,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const quorum = writeQuorum(options, optionNames.touch)
     const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
     if (seconds === undefined) throw bad('ttl', seconds, 'a number of seconds; 0 for no expiry')
-    const touch = touchOf(name, ttlOf(seconds), ifMatchOf(options?.ifMatch))
+    const touch = touchOf(name, ttlOf(seconds, this.name), ifMatchOf(options?.ifMatch))
     const traceparent = traceparentOf(options)
     const send = () => this.#ports.core.put(touch, quorum, timeoutMs, traceparent)
     const kind: CallKind = touch.ifMatch === '' ? `shared touch ${touch.ttlSeconds}` : 'alone'
@@ -274,7 +276,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         options.attempts === undefined ? updateAttemptsDefault : wholeNumber('attempts', options.attempts, 1, updateAttemptsMax)
       const name = keyIn(this.name, key)
       const timeoutMs = timeoutOf(options.timeoutMs, this.#ports.timeoutMs)
-      const ttlSeconds = ttlOf(options.ttl)
+      const ttlSeconds = ttlOf(options.ttl, this.name)
       const { merge } = options
       return this.#inTurn(name, 'update', timeoutMs, line =>
         update(this.#updated(line, timeoutMs, ttlSeconds), change, merge, attemptsMax)
@@ -406,6 +408,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     for (const [name, value] of Object.entries(properties ?? {}))
       if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
         throw badRequest(`bucket property ${name} is ${value}: expected a finite number`)
+    checkSeconds(properties?.ttl, ttlPropertyOf, this.name)
     return this.#properties('bucket-set', { properties }, options)
   }
 
@@ -575,7 +578,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     this.#checkSize(key, bytes)
     if (options !== undefined) flag('create', options.create)
     const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
-    const ttlSeconds = ttlOf(options?.ttl)
+    const ttlSeconds = ttlOf(options?.ttl, this.name)
     const ifMatch = ifMatchOf(options?.ifMatch)
     const given = contextOf(options?.context)
     const traceparent = traceparentOf(options)

@@ -16,6 +16,8 @@ import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 import type { CallOptions } from '../requests/abort.ts'
 import type { ReadOrder } from './calls/key-line.ts'
 import { badRequest } from '../requests/errors.ts'
+import { ttlIn, unixTimeHint } from '../../model/unix-time.ts'
+import { checkSeconds } from './duration-warnings.ts'
 
 interface CommonOptions extends CallOptions {
   /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans become its children. */
@@ -136,9 +138,10 @@ export function traceparentOf(options: CommonOptions | undefined): string | unde
 }
 
 /** @returns seconds; 0 if the bucket decides. @throws {BadRequest} */
-export function ttlOf(ttl: Ttl | undefined): number {
+export function ttlOf(ttl: Ttl | undefined, bucket: string): number {
   const seconds = ttl === undefined ? 0 : ttlSecondsFrom(ttl)
-  if (seconds === undefined) throw bad('ttl', ttl, ttlOption.expected)
+  if (seconds === undefined) throw bad('ttl', ttl, ttlOption.expected + unixTimeHint(ttl))
+  checkSeconds(ttl, ttlIn, bucket)
   return seconds
 }
 

@@ -4,6 +4,7 @@ import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
+import { UnixTimeWarnings } from '../../model/unix-time.ts'
 import { JobIntake } from '../jobs/job-intake.ts'
 import { asRefusal } from '../requests/errors.ts'
 import { idSource } from '../jobs/job-records.ts'
@@ -51,6 +52,8 @@ export function jobRoutes(app: FastifyInstance, door: KeyDoor, host: () => strin
   const ports = {
     core,
     intake: new JobIntake(),
+    unixTimes: new UnixTimeWarnings(),
+    log: door.log,
     pairBytesMax: settings.pairBytesMax,
     wallMs: () => door.wallMs(),
     nowMs: () => core.now(),

@@ -16,12 +16,14 @@ import { anyValue } from '../client/values/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
 import { recordOrValueIn } from '../../model/jobs/envelope.ts'
+import { delayIn } from '../../model/unix-time.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
-import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
+import { delaysOf, type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
 import { type Committed, type Edit, misfitError } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
 import { JobWorker } from './job-worker.ts'
 import { ValueFilter } from './value-filter.ts'
+import { checkSeconds } from '../client/duration-warnings.ts'
 
 export interface JobUpdateOptions extends CallOptions {
   /** Most attempts to read and write; default 64. */
@@ -117,7 +119,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const { written, attempts } = await this.#commit(key, options, async (record, line) => {
       // Workers change the record too. A slow function would never get past the renewals of a lease.
       if (last === undefined || last.before !== record.value)
-        last = await ports.order.callBack(line, () => resultOf(change, record.value))
+        last = await ports.order.callBack(line, () => resultOf(this.name, change, record.value))
       // The machine may have slept while the function ran.
       await ports.untilTimeKnown?.(options.timeoutMs ?? ports.timeoutMs)
       return last.json === undefined
@@ -213,7 +215,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
 }
 
 /** Runs the function of an update. @param before the value as JSON */
-async function resultOf<Value, Jobs>(change: JobChange<Value, Jobs>, before: string | undefined) {
+async function resultOf<Value, Jobs>(bucket: string, change: JobChange<Value, Jobs>, before: string | undefined) {
   const jobs = new JobOrders()
   const value = await change(before === undefined ? undefined : (JSON.parse(before) as Value), jobs)
   jobs.isClosed = true
@@ -221,6 +223,7 @@ async function resultOf<Value, Jobs>(change: JobChange<Value, Jobs>, before: str
     throw badRequest(
       'the update has set or cancelled a job, but returned undefined, which writes nothing: return the value, or null'
     )
+  for (const delay of delaysOf(jobs.byName)) checkSeconds(delay, delayIn, bucket)
   const json = value === undefined ? undefined : jsonOf('the value', value)
   if (json !== undefined && before !== undefined && mayRound(before))
     anyValue.checkNumbers({ bytes: Buffer.from(json), contentType: jsonType }, [before])

@@ -7,6 +7,7 @@ import { anyValue } from '../client/values/value-codec.ts'
 import { isTooDeep } from '../../model/json-text.ts'
 import { jsonType, textOfBytes } from '../json-value.ts'
 import { isJobName, jobNameRule } from '../../model/jobs/envelope.ts'
+import { unixTimeHint } from '../../model/unix-time.ts'
 
 /** When a job is due. Default: at once. */
 export type JobTime =
@@ -91,7 +92,7 @@ export class JobOrders implements JobChanges<Record<string, unknown>> {
     const { delay = 0, at } = time
     if (time.delay !== undefined && at !== undefined) throw badRequest('delay and at exclude each other: give only one')
     if (typeof delay !== 'number' || !(delay >= 0 && delay <= delaySecondsMax))
-      throw bad('delay', delay, `seconds from 0 to ${delaySecondsMax}`)
+      throw bad('delay', delay, `seconds from 0 to ${delaySecondsMax}${unixTimeHint(delay)}`)
     const copy: unknown = JSON.parse(jsonOf(`the data of the job ${name}`, data))
     this.#add(name, { data: copy, delayMs: delay * 1_000, atMs: at === undefined ? 0 : msOf(at) })
   }
@@ -102,6 +103,11 @@ export class JobOrders implements JobChanges<Record<string, unknown>> {
     if (this.isClosed) throw badRequest('the function of this update has returned: set and cancel jobs before it does')
     this.byName.set(checkedName(name), order)
   }
+}
+
+/** The delays of the jobs that are set, in seconds. */
+export function delaysOf(orders: ReadonlyMap<string, JobOrder>): number[] {
+  return [...orders.values()].flatMap(order => (order === 'cancel' ? [] : order.delayMs / 1_000))
 }
 
 /** @throws {BadRequest} */

@@ -2,10 +2,13 @@ import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type JobRecord, updated } from '../../model/jobs/job-record.ts'
 import { ordinaryBucketFault } from '../../model/key.ts'
+import { delayIn, type UnixTimeWarnings } from '../../model/unix-time.ts'
+import type { Log } from '../../runtime/log.ts'
 import { asRefusal, badRequest, errorOf } from '../requests/errors.ts'
 import { valid } from '../request-members.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
 import type { IntakePorts, JobIntake } from './job-intake.ts'
+import { delaysOf } from './job-options.ts'
 import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
 import { jobRequestOf, type JobWrite } from './job-request.ts'
 
@@ -14,6 +17,8 @@ export interface JobServicePorts extends RecordPorts, IntakePorts {
   readonly intake: JobIntake
   readonly table: BucketTable
   readonly pairBytesMax: number
+  readonly unixTimes: UnixTimeWarnings
+  readonly log: Log
 }
 
 /**
@@ -52,6 +57,7 @@ async function get(records: JobRecords, key: string): Promise<string> {
 /** The timeout limits the tries against other writers. So a failed condition is always the request's own. */
 async function write(records: JobRecords, request: JobWrite, ports: JobServicePorts, checkPace: () => void): Promise<string> {
   const { key, value, orders, ifMatch, isCreate } = request
+  for (const delay of delaysOf(orders)) ports.unixTimes.check(delayIn(records.bucket), delay, ports.log)
   const checkTime = (): number => {
     const leftMs = Math.ceil(ports.startedMs + ports.timeoutMs - ports.nowMs())
     if (leftMs > 0) return Math.min(leftMs, ports.timeoutMs)

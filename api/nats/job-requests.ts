@@ -86,6 +86,8 @@ function portsOf(state: State, incoming: Incoming, given: Given, context: DoorCo
       delete: (del, options, timeoutMs) => send<Written>({ kind: 'delete', ...del }, options, timeoutMs)
     },
     intake: state.jobIntake,
+    unixTimes: state.unixTimes,
+    log: context.log,
     table: state.table,
     pairBytesMax: state.args.pairBytesMax,
     startedMs: incoming.startedMs,

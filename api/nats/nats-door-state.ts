@@ -11,6 +11,7 @@ import type { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { IntakeLimit } from '../../model/load/intake-limit.ts'
 import { RetryBudget } from '../../model/load/retry-budget.ts'
 import { limits } from '../../model/limits.ts'
+import { UnixTimeWarnings } from '../../model/unix-time.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
@@ -108,6 +109,8 @@ export interface State {
   jobRequests: number
   readonly jobSteps: Map<number, () => void>
   readonly jobIntake: JobIntake
+  /** For the delays of jobs. The coordinator checks a `ttl`. */
+  readonly unixTimes: UnixTimeWarnings
   /** Undefined until the first request for jobs. */
   newJobId: (() => string) | undefined
   /** Admits requests by how long they have waited at the door. */
@@ -168,6 +171,7 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     jobRequests: 0,
     jobSteps: new Map(),
     jobIntake: new JobIntake(),
+    unixTimes: new UnixTimeWarnings(),
     newJobId: undefined,
     admission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),

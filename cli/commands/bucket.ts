@@ -1,8 +1,10 @@
 import type { Command } from 'commander'
 import { dropBucket, stepMsDefault } from '../../api/client/calls/clear.ts'
 import { hintOf, propertyNames, propertyRows } from '../../model/bucket-properties.ts'
+import { ttlPropertyOf } from '../../model/unix-time.ts'
 import { confirm } from '../confirmation.ts'
 import {
+  checkTtl,
   addAdminOptions,
   addConnectionOptions,
   bucketName,
@@ -48,6 +50,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--ignore-room', ignoreRoomHelp)
   addConnectionOptions(set.addOption(timeoutOption())).action((bucket: string, words: string[], flags: Flags) => {
     const properties = propertiesOf(words)
+    checkTtl(terminal, bucket, properties['ttl'], ttlPropertyOf)
     return withCluster(terminal, { ...flags, mayCreate: true }, async cluster =>
       print(terminal, flags, await cluster.admin('bucket-set', { bucket, properties, ...overrideOf(flags) }, flags.timeout))
     )

@@ -2,6 +2,7 @@ import { type Command, Option, InvalidArgumentError } from 'commander'
 import { recordIn } from '../../model/jobs/envelope.ts'
 import { counted } from '../../api/wording.ts'
 import { bucketFault } from '../../model/key.ts'
+import { ttlIn } from '../../model/unix-time.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { DamagedDump } from '../dumps/byte-reader.ts'
 import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items.ts'
@@ -25,6 +26,7 @@ import { RefusalReport } from '../pairs/refusal-report.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
+import { checkSeconds } from '../../api/client/duration-warnings.ts'
 
 type TypeName = keyof TypedBuckets
 
@@ -225,6 +227,7 @@ async function* itemsOf(
     const wanted = prefix === undefined ? all : withPrefix(all, prefix)
     return into === undefined ? wanted : intoBucket(wanted, into)
   }
+  const warn = (text: string): void => say(`warning: ${text}`)
   let hasTypes = false
   const ignored = new Set<string>()
   for await (const item of bucket === undefined ? read() : ifBucketIsUsed(read, bucket, file.about.isRepeatable)) {
@@ -236,6 +239,8 @@ async function* itemsOf(
       ignored.add(member)
       say(`warning: the member ${JSON.stringify(member.slice(0, 64))} is not imported, first in line ${item.line}`)
     }
+    if ('pair' in item)
+      for (const { ttl = flags.ttl } of [item.pair, ...(item.pair.older ?? [])]) checkSeconds(ttl, ttlIn, item.pair.bucket, warn)
     if ('pair' in item && !withJobs.has(item.pair.bucket) && isJobRecord(item.pair.value)) withJobs.add(item.pair.bucket)
     yield item
   }

@@ -4,6 +4,7 @@ import type { Ttl } from '../../api/client/operation-options.ts'
 import { collectBytes } from '../../model/collected-bytes.ts'
 import { limits } from '../../model/limits.ts'
 import {
+  checkTtl,
   ifMatchOption,
   keyOfArgument,
   requestOptionsOf,
@@ -60,6 +61,7 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
       throw new UsageError('--create and --if-match exclude each other: give only one')
     const value = await valueOf(terminal, argument, flags.file)
     const contentType = flags.contentType ?? guessedType(value)
+    checkTtl(terminal, flags.bucket, flags.ttl)
     await withCluster(terminal, { ...flags, mayCreate: true }, async cluster => {
       const pair = {
         value,

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { ttlFromText } from '../../actors/coordinator/option-table.ts'
 import {
+  checkTtl,
   addDataOptions,
   addKeyOptions,
   type DataFlags,
@@ -36,6 +37,7 @@ export function define(command: Command, terminal: Terminal): void {
     const seconds = given ?? flags.ttl
     if (typeof seconds !== 'number' || seconds !== (flags.ttl ?? seconds))
       throw new UsageError('give the seconds to live once, as a number such as 60 or 0.25')
+    checkTtl(terminal, flags.bucket, seconds)
     await withCluster(terminal, flags, async cluster => {
       if (!(await cluster.touch(flags.bucket, key, seconds, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })))
         throw new CommandFailure(`key ${keyLine(key)} is not found in bucket ${flags.bucket}`)

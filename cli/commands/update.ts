@@ -4,6 +4,7 @@ import type { Ttl } from '../../api/client/operation-options.ts'
 import { parseWithBigints } from '../../api/json-numbers.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import {
+  checkTtl,
   keyOfArgument,
   requestOptionsOf,
   ttlOption,
@@ -37,6 +38,7 @@ export function define(command: Command, terminal: Terminal): void {
       throw new UsageError('--id and the "id" of OPERATION differ: give only one')
     const operation = { ...given, ...(flags.id === undefined ? {} : { id: flags.id }) }
     await withCluster(terminal, { ...flags, mayCreate: true }, async cluster => {
+      checkTtl(terminal, flags.bucket, flags.ttl)
       const { value, etag } = await cluster.apply(flags.bucket, key, operation, flags.ttl, requestOptionsOf(flags))
       await terminal.output.write(flags.json === true ? jsonLine(cluster, { value, etag }) : `${JSON.stringify(value)}\n`)
     })

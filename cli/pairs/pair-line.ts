@@ -14,6 +14,7 @@ import { withoutFence } from '../../model/consistent/lock-holder.ts'
 import { isFault } from '../../model/fault.ts'
 import { bucketFault, keyFault, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { unixTimeHint } from '../../model/unix-time.ts'
 import type { Found, Version } from '../connection/cluster.ts'
 import { base64Of, bytesOfBase64, shownKey } from '../text/pair-text.ts'
 import { begins, utf8Mark } from './first-bytes.ts'
@@ -205,7 +206,7 @@ function ttlOfMembers(members: JsonMembers, key: string | undefined): number | u
   if (seconds === -1) return 0
   if (!(seconds >= 0 && seconds <= limits.ttlSecondsMax))
     throw new BadLine(
-      `"ttl" is ${raw.slice(0, 64)}: expected the seconds left to live, up to ${limits.ttlSecondsMax}, or 0 for ever`,
+      `"ttl" is ${raw.slice(0, 64)}: expected the seconds left to live, up to ${limits.ttlSecondsMax}, or 0 for ever${unixTimeHint(seconds)}`,
       key
     )
   return Math.ceil(seconds)

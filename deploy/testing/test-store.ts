@@ -14,6 +14,7 @@ import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import type * as TestHost from '../test-host.ts'
 import { type Demand, TestClock } from './test-clock.ts'
+import { checkMilliseconds } from '../../api/client/duration-warnings.ts'
 
 /*
  * What applications import from 'carillon/testing'.
@@ -52,6 +53,7 @@ export class TestStore extends Store {
    */
   async advance(ms: number): Promise<void> {
     if (typeof ms !== 'number' || !(ms >= 0 && ms <= advanceMsMax)) throw bad('ms', ms, `0 to ${advanceMsMax} milliseconds`)
+    checkMilliseconds(ms, 'the argument of advance')
     await this.#core.advance(ms)
   }
 

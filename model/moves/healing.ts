@@ -167,7 +167,8 @@ function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): Staged
   if (others.length < needed) {
     const tooFew = `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
     if (others.length > 2) return tooFew
-    const why = whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others, outage) ? undefined : ampleRoomText)
+    const why =
+      whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others, outage) ? undefined : ampleRoomText)
     if (why !== undefined) return `${tooFew}; ${why}`
   } else if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
   const full = others.filter(

@@ -113,8 +113,13 @@ export class RecoverySite {
     this.#hosts.delete(host)
   }
 
+  /** What the host has logged since its start. */
+  outputOf(host: number): string {
+    return this.#outputs.get(this.#hosts.get(host)!)!
+  }
+
   untilLogged(host: number, text: string): Promise<unknown> {
-    return until(`host-${host} logs: ${text}`, () => this.#outputs.get(this.#hosts.get(host)!)!.includes(text), stepMsMax)
+    return until(`host-${host} logs: ${text}`, () => this.outputOf(host).includes(text), stepMsMax)
   }
 
   untilDown(...hosts: number[]): Promise<void> {

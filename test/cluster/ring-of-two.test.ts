@@ -53,9 +53,9 @@ async function smallCluster(t: Test) {
   return { site, disks, store, counts, launch, count, addSessions, cluster }
 }
 
-const options = { skip: unlessMounting() }
+const skip = unlessMounting()
 
-t.test('healToTwo: 1 of 3 hosts is killed → the others take three times a disk’s size, and it joins again', options, async t => {
+t.test('healToTwo: 1 of 3 hosts is killed → the others take three times a disk’s size, and it joins again', { skip }, async t => {
   const { site, store, counts, launch, count, addSessions, cluster } = await smallCluster(t)
   const kept = store.bucket<string>('names')
   await Promise.all(names.map(name => kept.set(name, name, { w: 3 })))
@@ -100,7 +100,7 @@ t.test('healToTwo: 1 of 3 hosts is killed → the others take three times a disk
   await working
 })
 
-t.test('healToTwo: it is postponed until both disks have only the room for deletes → they serve again', options, async t => {
+t.test('healToTwo: it is postponed until both disks have only the room for deletes → they serve again', { skip }, async t => {
   const { site, disks, counts, addSessions, cluster } = await smallCluster(t)
   await site.run('carillon postpone 1h')
   await site.kill(3)
@@ -121,7 +121,7 @@ t.test('healToTwo: it is postponed until both disks have only the room for delet
   )
 })
 
-t.test('healToTwo: all hosts are killed with disks half full, and one stays off → it keeps its place', options, async t => {
+t.test('healToTwo: all hosts are killed with disks half full, and one stays off → it keeps its place', { skip }, async t => {
   const { site, disks, store, launch, cluster } = await smallCluster(t)
   const files = store.bucket('files')
   let keys = 0
@@ -137,7 +137,8 @@ t.test('healToTwo: all hosts are killed with disks half full, and one stays off 
   await until('both have saved the outage', () => [1, 2].every(host => saved(host).outage !== undefined), stepMsMax)
   const { dataBytes } = saved(1).outage!
   t.ok(dataBytes > 0.95 * keys * sessionBytes, `the outage began with ${dataBytes} bytes`)
-  console.log(keys * sessionBytes, JSON.stringify([saved(1).outage, saved(1).members.map(m => m.healing)]))
+  const rooms = saved(1).members.map(({ healing }) => healing?.disk?.roomBytes ?? 0)
+  t.ok(Math.min(...rooms) < dataBytes, 'as growth, the data would exceed the room')
   t.match((await cluster()).healing?.detail, /healToTwo acts once a disk has grown/)
 
   await site.kill(2)

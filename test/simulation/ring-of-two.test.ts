@@ -107,24 +107,27 @@ t.test('healToTwo: a survivor was away before the power cut → what it catches 
 })
 
 for (const dataBytes of [0, 1_000_000])
-  t.test(`healToTwo: files as 0.9.0 wrote them, with a host down and sizes of ${dataBytes} → growth counts from the start`, async t => {
-    const rig = await disksWith(24)
-    rig.kill('h3')
-    cutPower(rig, () => {
-      for (const machine of rig.cluster.machines) {
-        const { outage: _, ...saved } = machine.saved!
-        const members = saved.members.map(row => ({
-          ...row,
-          healing: { ...row.healing!, disk: { ...row.healing!.disk!, dataBytes } }
-        }))
-        Object.assign(machine, { saved: { ...saved, members } })
-      }
-    })
-    fits(t, await detailsOf(rig), [waits, waits])
-    await rig.fill('files', 10)
-    rig.site.wait(5_000)
-    fits(t, await detailsOf(rig), [acts, acts])
-  })
+  t.test(
+    `healToTwo: files as 0.9.0 wrote them, with a host down and sizes of ${dataBytes} → growth counts from the start`,
+    async t => {
+      const rig = await disksWith(24)
+      rig.kill('h3')
+      cutPower(rig, () => {
+        for (const machine of rig.cluster.machines) {
+          const { outage: _, ...saved } = machine.saved!
+          const members = saved.members.map(row => ({
+            ...row,
+            healing: { ...row.healing!, disk: { ...row.healing!.disk!, dataBytes } }
+          }))
+          Object.assign(machine, { saved: { ...saved, members } })
+        }
+      })
+      fits(t, await detailsOf(rig), [waits, waits])
+      await rig.fill('files', 10)
+      rig.site.wait(5_000)
+      fits(t, await detailsOf(rig), [acts, acts])
+    }
+  )
 
 for (const at of ['h1', 'h3'])
   for (const acceptsLoss of [false, true])

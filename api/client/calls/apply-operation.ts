@@ -1,5 +1,5 @@
 import { fault } from '../../../model/fault.ts'
-import { type Key, keyLengthOf } from '../../../model/key.ts'
+import { bucketOf, type Key, keyLengthOf } from '../../../model/key.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { stringifyWithBigints } from '../../json-numbers.ts'
 import type { BucketPorts } from '../bucket-ports.ts'
@@ -56,7 +56,7 @@ export async function applyOperation(
     context: undefined,
     mode: 'put',
     ifMatch: '',
-    ttlSeconds: ttlOf(options?.ttl)
+    ttlSeconds: ttlOf(options?.ttl, bucketOf(key))
   } as const
   const traceparent = traceparentOf(options)
   const hasId = operation?.id !== undefined

@@ -6,6 +6,7 @@ import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { holderOf } from '../../../model/consistent/lock-holder.ts'
+import { unixTimeHint } from '../../../model/unix-time.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
 import { abortError, checkAbort, onAbort, signalOf } from '../../requests/abort.ts'
 import { errorOf, StoreError } from '../../requests/errors.ts'
@@ -13,6 +14,7 @@ import { bad, checkNames } from '../operation-options.ts'
 import type { KeyStore } from '../../requests/store-core.ts'
 import { keyIn } from '../values/store-key.ts'
 import { ReleaseWatches, type WatchPorts } from './release-watches.ts'
+import { checkMilliseconds } from '../duration-warnings.ts'
 
 export interface LockOptions {
   /** Seconds for which the lock outlasts a holder that has died or is cut off: 0.1 to 86,400; default 10. */
@@ -226,7 +228,9 @@ function checked(name: unknown, options: LockOptions) {
   checkNames(options, ['ttl', 'waitMs', 'signal'])
   const { ttl = ttlDefault, waitMs = waitMsDefault } = options
   const { lockSecondsMin: min, lockSecondsMax: max } = limits
-  if (typeof ttl !== 'number' || !(ttl >= min && ttl <= max)) throw bad('ttl', ttl, `seconds from ${min} to ${max}`)
+  if (typeof ttl !== 'number' || !(ttl >= min && ttl <= max))
+    throw bad('ttl', ttl, `seconds from ${min} to ${max}${unixTimeHint(ttl)}`)
   if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw bad('waitMs', waitMs, 'milliseconds from 0, or Infinity')
+  checkMilliseconds(waitMs, 'waitMs of a lock')
   return { ttl, waitMs, signal: signalOf(options) }
 }
