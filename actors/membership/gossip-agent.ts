@@ -22,7 +22,7 @@ import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
 import { type AgentMessage, gatedContext, GossipFile, keptFields } from './gossip-file.ts'
-import { healingRound, observeHealing } from './gossip-healing.ts'
+import { healingAtStart, healingRound, observeHealing } from './gossip-healing.ts'
 import { measureDisk, takeDisk } from './gossip-room.ts'
 import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
@@ -191,13 +191,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     logged: new Set(),
     absences: new Map(),
     isClockApart: false,
-    healing: {
-      countedMs: context.now(),
-      downMs: new Map(),
-      postponement: { id: 0, passedMs: 0 },
-      outage: isMember ? known.outage : undefined,
-      isOutageSaved: true
-    },
+    healing: healingAtStart(isMember ? known.outage : undefined, context),
     room: { askedMs: Number.NEGATIVE_INFINITY, isMeasured: false, isEstimated: false },
     figures: figuresOf(context)
   }

@@ -11,7 +11,15 @@ import { replicaCountsIn, writeQuorumsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, postponedMsOf, takeRingEvent } from './gossip-changes.ts'
 import type { HealingStatus } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, publishSoon, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
+import {
+  type GossipContext,
+  type GossipState,
+  type HealingCount,
+  publishSoon,
+  ringRowsOf,
+  selfOf,
+  speaks
+} from './gossip-state.ts'
 
 /* Counts for how long members are down, and carries out what `judgeHealing` decides. See docs/decisions/0055-healing.md. */
 
@@ -19,6 +27,11 @@ import { type GossipContext, type GossipState, publishSoon, ringRowsOf, selfOf, 
 const roundPeriodsMax = 10
 /** An abort postpones healing for this long, or for `healAfterMs` if that is longer. */
 const abortedMsMin = 3_600_000
+
+/** @param outage from this host's file */
+export function healingAtStart(outage: Outage | undefined, context: GossipContext): HealingCount {
+  return { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 }, outage, isOutageSaved: true }
+}
 
 export function observeHealing({ healing }: GossipState, { metrics }: GossipContext): void {
   metrics.observe('healing_due_seconds', 'Time until the cluster goes on without a host that is down; -1 if it will not', () => {

@@ -124,9 +124,9 @@ t.test('healToTwo: it is postponed until both disks have only the room for delet
 t.test('healToTwo: all hosts are killed with disks half full, and one stays off → it keeps its place', { skip }, async t => {
   const { site, disks, store, launch, cluster } = await smallCluster(t)
   const files = store.bucket('files')
-  let keys = 0
-  while (keys * sessionBytes < 0.42 * diskBytes) {
-    const add = () => files.setBytes(`f${keys++}`, randomBytes(sessionBytes), { w: 3 })
+  const keys = Math.round((0.42 * diskBytes) / sessionBytes)
+  for (let first = 0; first < keys; first += sessionsAtOnce) {
+    const add = (_: unknown, at: number) => files.setBytes(`f${first + at}`, randomBytes(sessionBytes), { w: 3 })
     await Promise.all([...Array.from({ length: sessionsAtOnce }, add), pause(roundMs / 2)])
   }
   await site.kill(1, 2, 3)

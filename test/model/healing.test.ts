@@ -144,10 +144,10 @@ t.test('healToTwo: a survivor has grown by more than its room, or has none → t
 
 t.test('healToTwo: the size in the absent host’s row is outdated → only growth in this outage counts', async t => {
   const waits = /healToTwo acts once a disk has grown/
-  t.match(judged([{ ...willing(0, 1_000), ...down }, willing(600, 500), willing(600, 500)]), waits)
+  fits(t, judged([{ ...willing(0, 1_000), ...down }, willing(600, 500), willing(600, 500)]), waits)
   t.equal(judged([{ ...willing(9_000, 1_000), ...down }, filling, filling]), 'h2: remove h1 in 60')
-  t.match(judged([absent, filling, filling], { outage: undefined }), waits)
-  t.match(judged([{ ...absent, incarnation: 7 }, filling, filling], { outage: { uid: 1, incarnation: 6, dataBytes: 0 } }), waits)
+  fits(t, judged([absent, filling, filling], { outage: undefined }), waits)
+  fits(t, judged([{ ...absent, incarnation: 7 }, filling, filling], { outage: { uid: 1, incarnation: 6, dataBytes: 0 } }), waits)
   t.equal(judged([absent, filling, willing(600, 0)], { outage: undefined }), 'h2: remove h1 in 60', 'a disk is full')
 })
 

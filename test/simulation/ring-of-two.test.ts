@@ -52,6 +52,8 @@ const detailsOf = (rig: SmallDisks) =>
 /** Each key takes about 2 % of a disk, and the marks are at 80 %. */
 async function disksWith(keys: number): Promise<SmallDisks> {
   const rig = new SmallDisks([100, 100, 100], { healAfterMs: 600_000, healToTwo: true })
+  // The hosts have made the saves of their start by then, so their files have the sizes of empty disks.
+  rig.site.wait(30_000)
   await rig.fill('files', keys)
   rig.site.wait(5_000)
   return rig
