@@ -1,5 +1,4 @@
 import { isLikeUnixSeconds, isLikeUnixTime, unixTimeText, UnixTimeWarnings } from '../../model/unix-time.ts'
-import { systemClock } from '../../runtime/time/system-clock.ts'
 
 /*
  * Warns a program of a Unix time in place of a duration, once for each place. An adapter or a command checks before the client
@@ -23,6 +22,7 @@ export function checkSeconds(seconds: unknown, placeOf: (name: string) => string
 export function checkMilliseconds(ms: unknown, what: string, place = what): void {
   // No duration below a day is suspicious, so most calls do not read the clock.
   if (typeof ms !== 'number' || ms < 86_400_000) return
-  const isLike = isLikeUnixTime(ms / 1_000) || isLikeUnixSeconds(ms, systemClock.wallMs())
+  // The program has computed the number from its own `Date`, even if its tests fake that.
+  const isLike = isLikeUnixTime(ms / 1_000) || isLikeUnixSeconds(ms, Date.now())
   if (isLike && warnings.claim(place)) warnProcess(unixTimeText(what, ms, 'milliseconds'))
 }
