@@ -130,7 +130,7 @@ function freshSeeds(kind, share = 0, shares = 1) {
 function someMutants(share, shares) {
   const names = Object.keys(mutants).filter((_, at) => at % shares === share)
   return {
-    about: `${names.length} old faults that the dense runs have to find again`,
+    about: `${names.length} old faults that the simulator has to find again`,
     commands: [`scripts/mutants.mjs ${names.join(' ')}`]
   }
 }

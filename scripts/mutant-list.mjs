@@ -1,4 +1,4 @@
-// Faults that the dense search has to find. Each is a list of edits of the sources: [file, text, replacement].
+// Faults that a search has to find. Each has the kind of dense run, or `consumers`, and edits: [file, text, replacement].
 
 const floor = 'model/deletes/floor.ts'
 const held = 'model/consistent/held.ts'
@@ -207,6 +207,11 @@ export const mutants = {
   'repeated-write': {
     kind: 'plain',
     edits: [['actors/coordinator/request-service.ts', '!state.recent.begin(request.replyTo, request.hops)', 'false']]
+  },
+  // A host goes on serving a group after its lease has ended.
+  'ignored-lease': {
+    kind: 'consumers',
+    edits: [['actors/feed/groups/group-lease.ts', 'this.#msSince(this.#confirmed!) >= trustedMs', 'false']]
   }
 }
 

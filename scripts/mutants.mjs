@@ -1,4 +1,4 @@
-// Takes each fix of scripts/mutant-list.mjs out in turn, and expects the dense search to fail: npm run mutants -- [NAME…] [--seeds N]
+// Takes each fix of scripts/mutant-list.mjs out in turn, and expects a search to fail: npm run mutants -- [NAME…] [--seeds N]
 import './node-version.mjs'
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -25,13 +25,19 @@ if (unknown !== undefined) refuse(`there is no mutant ${unknown}: expected any o
 if (![seeds, from, threads].every(number => Number.isInteger(number) && number > 0))
   refuse('--seeds, --from and --threads take a whole number above 0')
 
+const entry = `
+import { runConsumers } from './consumers/consumer-run.ts'
+import { drawConsumerScenario } from './consumers/consumer-scenario.ts'
+import { runDenseSeed } from './dense/dense-run.ts'
+export const runSeed = job => (job.kind === 'consumers' ? runConsumers(drawConsumerScenario(job.seed)) : runDenseSeed(job))`
+
 const folder = join(root, '.build', `mutants-${process.pid}`)
 mkdirSync(folder, { recursive: true })
 try {
   const unchanged = await import(pathToFileURL(await bundleOf(undefined)).href)
   for (const name of names.length > 0 ? names : Object.keys(mutants)) {
     const failure = await firstFailure(await bundleOf(name), mutants[name].kind)
-    const isFound = failure !== undefined && unchanged.runDenseSeed(failure).violations.length === 0
+    const isFound = failure !== undefined && (await unchanged.runSeed({ seed: failure.seed, kind: mutants[name].kind })).violations.length === 0
     if (!isFound) process.exitCode = 1
     if (failure === undefined) console.log(`${name}: NOT FOUND in ${seeds} seeds`)
     else {
@@ -50,7 +56,7 @@ function refuse(why) {
   process.exit(2)
 }
 
-/** Bundles the dense runs from the sources, with the edits of one mutant or of none. No source changes. */
+/** Bundles the runs from the sources, with the edits of one mutant or of none. No source changes. */
 async function bundleOf(name) {
   const outfile = join(folder, `${name ?? 'unchanged'}.mjs`)
   const load = ({ path }) => ({
@@ -58,7 +64,7 @@ async function bundleOf(name) {
     loader: 'ts'
   })
   await build({
-    ...{ entryPoints: [join(root, 'simulation/dense/dense-run.ts')], outfile, bundle: true, packages: 'external' },
+    ...{ stdin: { contents: entry, resolveDir: join(root, 'simulation') }, outfile, bundle: true, packages: 'external' },
     ...{ platform: 'node', format: 'esm', logLevel: 'error' },
     plugins: name === undefined ? [] : [{ name: 'mutant', setup: bundler => bundler.onLoad({ filter: /\.ts$/ }, load) }]
   })
@@ -70,7 +76,7 @@ async function firstFailure(bundle, kind) {
   const resourceLimits = { maxYoungGenerationSizeMb: 96 }
   const pool = new Piscina({
     filename: pathToFileURL(bundle).href,
-    name: 'runDenseSeed',
+    name: 'runSeed',
     minThreads: threads,
     maxThreads: threads,
     resourceLimits

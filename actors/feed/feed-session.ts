@@ -36,8 +36,8 @@ export interface FeedStart {
   readonly from: FeedPosition | undefined
   /** Whether to begin with a snapshot of all keys. */
   readonly isFirst: boolean
-  /** Whether the consumer may have received any change from before this feed, whatever its position says. */
-  readonly mayRepeat?: boolean
+  /** Set if the consumer may have received the changes up to this long after the start, whatever its position says. */
+  readonly repeatsForMs?: number | undefined
 }
 
 /** No thread finds its mark in this position, so a feed that resumes there begins with a gap. */
@@ -120,7 +120,7 @@ export class FeedSession {
     this.#start = start
     this.#ports = ports
     this.#bucket = bucketOf(start.prefix)
-    this.#repeatsToMs = start.mayRepeat === true ? ports.now() + graceMs : undefined
+    this.#repeatsToMs = start.repeatsForMs === undefined ? undefined : ports.now() + start.repeatsForMs
     this.#hasPosition = start.from !== undefined
     this.#delivered = new DeliveredChanges(start.from, {
       now: () => ports.now(),

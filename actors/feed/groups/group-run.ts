@@ -9,6 +9,10 @@ import { type Failure, type GroupPlace, keepsPendingKeys } from './group-records
 
 /** Replies are numbered from a random start below this, so that a number from another host confirms nothing here. */
 const firstNumberMax = 2 ** 30
+/** A run may hear of a change this much later than the one before it has. */
+const lateNoteMs = 1_000
+/** The same for a run that takes over members. An expiry comes earlier at a host whose clock is ahead. */
+const otherHostMs = 10_000
 
 export interface RunPorts {
   readonly feeds: FeedPorts
@@ -39,9 +43,11 @@ export class GroupRun {
   constructor(start: FeedStart, beginning: Beginning & GroupStart, resetId: number | undefined, ports: RunPorts) {
     const { feeds, random, failed } = ports
     this.resetId = resetId
-    this.#start = { mayRepeat: beginning.mayRepeat, ...start }
+    const { mayRepeat, awaited = [], superseded = [] } = beginning
+    const repeatsForMs = awaited.length > superseded.length ? otherHostMs : mayRepeat ? lateNoteMs : undefined
+    this.#start = { repeatsForMs, ...start }
     this.#ports = ports
-    this.#repeatsUntilMs = beginning.mayRepeat ? Number.POSITIVE_INFINITY : 0
+    this.#repeatsUntilMs = mayRepeat ? Number.POSITIVE_INFINITY : 0
     this.loans = new GroupLoans(beginning, {
       now: feeds.now,
       wallMs: feeds.wallMs,
