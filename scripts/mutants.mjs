@@ -37,7 +37,8 @@ try {
   const unchanged = await import(pathToFileURL(await bundleOf(undefined)).href)
   for (const name of names.length > 0 ? names : Object.keys(mutants)) {
     const failure = await firstFailure(await bundleOf(name), mutants[name].kind)
-    const isFound = failure !== undefined && (await unchanged.runSeed({ seed: failure.seed, kind: mutants[name].kind })).violations.length === 0
+    const isFound =
+      failure !== undefined && (await unchanged.runSeed({ seed: failure.seed, kind: mutants[name].kind })).violations.length === 0
     if (!isFound) process.exitCode = 1
     if (failure === undefined) console.log(`${name}: NOT FOUND in ${seeds} seeds`)
     else {

@@ -315,10 +315,16 @@ export class FeedSession {
   }
 
   #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number): void {
-    const mayPredate = this.#repeatsToMs !== undefined && changedMs <= this.#repeatsToMs
+    const mayPredate = this.#repeatsToMs !== undefined && Math.min(changedMs, this.#madeMs(shown)) <= this.#repeatsToMs
     this.#delivered.remember(key, shown)
     this.#run.lone.delivered(key, Math.min(this.#n, this.#ring.view.hosts.length))
     this.#run.queue.add({ key, op: shown.op, siblings: shown.record, isRepeated: isRepeated || mayPredate }, shown.state)
+  }
+
+  /** When a change was made, by this thread's clock. Its notes may be much later, if it has waited at a host that was cut off. */
+  #madeMs({ expiredMs, siblings }: Shown): number {
+    const wallMs = siblings.versions.reduce((latest, { modifiedMs }) => Math.max(latest, modifiedMs), expiredMs)
+    return this.#ports.now() - (this.#ports.wallMs() - wallMs)
   }
 
   #onDone(note: OpenNote): void {
