@@ -142,7 +142,7 @@ export class Admin {
       this.#plan(),
       clocksShown(this.#core, this.#host, this.#timeoutMs)
     ])
-    return clusterShown(this.#core, described, plan, clocks, this.#surveyMs)
+    return clusterShown(this.#core, this.#host, described, plan, clocks, this.#surveyMs)
   }
 
   /** A host that has just started does not know the plan yet. The rest is shown anyway. */

@@ -11,6 +11,7 @@ type Code = keyof typeof healthTable
 
 const meanings: Readonly<Record<Code, string>> = {
   no_quorum: 'partitions have too few owners that are up',
+  groups_paused: 'too few of the hosts that store the positions of [consumer groups](operate-feeds.md#paused-groups) are up',
   no_room: 'disks of owners or future owners are full, or above their [high-water mark](troubleshooting.md#free-a-full-disk)',
   founding: 'some founding hosts have not joined',
   datacenter_leaving: 'the removal of a datacenter is not complete',
@@ -95,6 +96,8 @@ const meanings: Readonly<Record<Code, string>> = {
 /** The further members that each reason has in JSON. */
 const members: Readonly<Record<HealthCode, string>> = {
   no_quorum: '`partitions`, `of`; `dc` if there are several',
+  groups_paused:
+    '`owners`, `unreachable`, `needed`, `seen_from`; `dc` if there are several; `future`, if these are the owners after a change of the ring; `if_any`, if it is unknown whether groups exist',
   no_room:
     '`full` (the hosts), `partitions` that refuse writes, `of`; `blocking`, if hosts [stop the puts of all their keys](failure-modes.md#a-disk-is-full-or-fails); `inside`, if all have room inside their tables',
   founding: '`joined`, `of`',

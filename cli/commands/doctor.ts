@@ -36,7 +36,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
   actors                                                       3 restarts, the last within the hour
   buckets       r or w above the number of hosts that are up   n above the number of hosts, or changing
   jobs          parked, failing for 2 minutes, or due for 5    failing or late; cannot be counted
-  groups        a key has been failing for 2 minutes           a key fails; 5 minutes behind; starts over
+  groups        paused; a key has been failing for 2 minutes   a key fails; 5 minutes behind; starts over
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
 cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. A remedy

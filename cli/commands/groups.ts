@@ -92,6 +92,7 @@ function list(terminal: Terminal, { bucket, ...flags }: ListFlags): Promise<void
     })
     await terminal.output.write(rows.length === 0 ? 'no groups\n' : await tableOf(terminal.output, headings, rows))
     await terminal.output.write(await failingText(terminal, shown.groups))
+    if (shown.paused !== undefined) await terminal.output.write(`\n${printable(shown.paused)}\n`)
   })
 }
 

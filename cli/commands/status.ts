@@ -113,6 +113,7 @@ export function define(command: Command, terminal: Terminal): void {
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
           ...reasons.flatMap(reason => reasonLines(terminal, reason)),
+          ...pauseLines(terminal, findings),
           ...findingLines(terminal, findings, said)
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about, statusColumns)}`)
@@ -167,6 +168,12 @@ function reasonLines({ output }: Terminal, reason: HealthReason): string[] {
   const detail = printable(reason.detail)
   const [text = '', ...commands] = reason.code === 'join_blocked' ? detail.split(/(?<=:) (?=carillon )/) : [detail]
   return [labelled(output, rowOf(reason).severity.padEnd(12), text), ...commands.map(command => ' '.repeat(14) + command)]
+}
+
+/** Of all the hosts that are away, these are the ones to start first. */
+function pauseLines({ output }: Terminal, findings: readonly Finding[]): string[] {
+  const pauses = findings.filter(({ code }) => code === 'groups_paused')
+  return pauses.map(({ remedy }) => labelled(output, 'groups      ', printable(remedy)))
 }
 
 const findingsShownMax = 6

@@ -9,6 +9,7 @@ import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } 
 import { outageWays } from '../../ops/findings/host-ways.ts'
 import { outlookFindings } from '../../ops/findings/outlook-findings.ts'
 import { reasonRows } from '../../ops/findings/reason-rows.ts'
+import { pauseHeadline } from '../../ops/groups/pause-words.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
 import { counted } from './text.ts'
@@ -105,7 +106,19 @@ export function healthOf(
   const concerns = worstFirst([...urgent, ...folded, ...formers, ...separate.filter(concern => !urgent.includes(concern))])
   const troubles = [...polled, ...others.flatMap(({ code }) => (code === undefined ? [] : { code }))]
   const level = worstFirst(concerns.filter(({ isMinor = false }) => !isMinor))[0]?.level ?? 'good'
-  return { level, sentence: sentenceOf(cluster, concerns.length, troubles) + forecastOf(cluster, others), concerns }
+  const first = sentenceOf(cluster, concerns.length, troubles)
+  return { level, sentence: first + pausesOf(cluster) + forecastOf(cluster, others), concerns }
+}
+
+/** Effects of an outage are folded, and this one stops whole programs. @returns sentences after a space, or '' */
+function pausesOf({ health }: ClusterShown): string {
+  return health.reasons.map(reason => (reason.code === 'groups_paused' ? ` ${sentence(pauseHeadline(reason))}` : '')).join('')
+}
+
+/** For the page of groups, which needs no link to itself. */
+export function pauseConcerns(cluster: ClusterShown): Concern[] {
+  const pauses = cluster.health.reasons.filter(({ code }) => code === 'groups_paused')
+  return pauses.map(reason => ({ ...concernOf(reason, cluster, []), link: ['#/', 'Show the hosts'] }))
 }
 
 /** An outage that leaves every key available would otherwise seem harmless. @returns a sentence after a space, or '' */
@@ -148,6 +161,7 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
   const links = new Map<string, Link>([
     ['jobs', ['#/jobs', 'Show the jobs']],
     ['group', ['#/groups', 'Show the groups']],
+    ['groups', ['#/groups', 'Show the groups']],
     ['disk', [`#/host?name=${host}`, 'Show how it fills']],
     ['limited', ['#/log?level=warn', 'Show the log']],
     ['user_expires', ['#/users', 'Show the users']],
@@ -187,7 +201,7 @@ function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonl
     level: levels[rowOf(reason).severity],
     code,
     hosts,
-    title: code === 'healed_to_two' ? sentenceCase(detail) : detail,
+    title: code === 'healed_to_two' || code === 'groups_paused' ? sentenceCase(detail) : detail,
     since: host === null || code !== 'host_away' ? undefined : awaySince(changes, host),
     cause: sentence(rowOf(reason).knownCause?.(reason) ?? causeOf(reason)),
     ...nextOf(remedyOf(reason, cluster)),

@@ -1,16 +1,20 @@
 import { useContext, useState } from 'preact/hooks'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
 import type { FailingKeyShown, GroupShown, GroupsShown } from '../../ops/groups/groups.ts'
 import type { LockShown, LocksShown } from '../../ops/locks/locks.ts'
 import { IsEmbedded } from '../embedded.ts'
+import { pauseConcerns } from '../model/attention.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
 import { counted, durationText, oneLine } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
+import { Concerns } from '../parts/concerns.tsx'
 import { ConfirmButton } from '../parts/confirm-button.tsx'
 import { KeyLink } from '../parts/key-link.tsx'
 import { Badge, PollNote } from '../parts/notes.tsx'
 import { type SortedColumn, SortedTable } from '../parts/table.tsx'
+import { clusterPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { ask } from '../requests.ts'
 import { useRights } from '../rights.ts'
@@ -94,9 +98,11 @@ const lockColumns: readonly SortedColumn<LockShown>[] = [
 ]
 
 export function GroupsPage() {
+  const cluster = usePoll<ClusterShown>(clusterPath).value
   return (
     <>
       <h1>Groups and locks</h1>
+      {cluster && <Concerns concerns={pauseConcerns(cluster)} />}
       <Groups />
       <Locks />
     </>

@@ -206,8 +206,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot read or store the positions of groups"
-          do: See its log and `carillon groups` for the reason.
+          summary: "{{ $labels.instance }} cannot read or store the positions of groups, so their consumers may be paused"
+          do: Run `carillon doctor`, and start the hosts that it names for the groups. If it names none, see the log of this host.
 
       - alert: CarillonJobsLate
         expr: max by (job, bucket) (carillon_jobs_late) > 0

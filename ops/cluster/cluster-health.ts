@@ -12,6 +12,7 @@ import { arrivalOf, hasCopied } from '../../model/moves/ring-change.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 import { type HealthReason, reasonOf } from '../findings/health-table.ts'
+import type { GroupPause } from '../groups/pause-words.ts'
 import { type ClockShown, excessOffsetMs } from './clock-offsets.ts'
 import type { ReplicationPair } from './replication.ts'
 import { foundingOf, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -45,6 +46,7 @@ export interface HealthReports {
   readonly roomyInside?: readonly string[]
   /** How other datacenters see their own rings. Only they know who gains partitions there. */
   readonly viewsAbroad?: readonly RingView[]
+  readonly groupPauses?: readonly GroupPause[]
 }
 
 /** A cluster is healthy if no row of `reasonRows` applies to it. A spare is no reason: it waits on purpose. */
@@ -55,6 +57,7 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
   const founding = foundingOf(view)
   const reasons = [
     ...rings.flatMap(ring => quorumReasons(ring, rings.length > 1)),
+    ...(reports.groupPauses ?? []).map(pause => reasonOf('groups_paused', null, pause)),
     ...rings.flatMap(ring => ringRoomReasons(ring, full, blocking, reports.roomyInside ?? [])),
     ...(founding === undefined ? [] : [reasonOf('founding', null, founding)]),
     ...removalReasons(table, view),

@@ -9,6 +9,7 @@ import { threadAddressOf } from '../../bus/bus.ts'
 import { levelOf, writableBytesOf } from '../../model/load/high-water.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
+import { groupPausesOf } from '../groups/group-pauses.ts'
 import { answered, askHost } from '../host-questions.ts'
 import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
@@ -105,24 +106,25 @@ export function ringShown(view: RingView): RingShown {
   }
 }
 
-/** Asks each host whether it is ready. @param clocks by the uid of the host */
+/** Asks each host whether it is ready. @param host the one that answers @param clocks by the uid of the host */
 export async function clusterShown(
   core: StoreCore,
-  { cluster, view, table }: RingKeeperReply,
+  host: string,
+  known: RingKeeperReply,
   outlook: Outlook,
   clocks: ReadonlyMap<number, ClockShown>,
   timeoutMs: number
 ): Promise<ClusterShown> {
-  const [readiness, lags, viewsAbroad] = await Promise.all([
+  const { cluster, view, table } = known
+  const [readiness, lags, viewsAbroad, groupPauses] = await Promise.all([
     readinessOfHosts(core, view, timeoutMs),
     lagsOf(core, view, timeoutMs),
-    viewsOfFullDatacenters(core, view, timeoutMs)
+    viewsOfFullDatacenters(core, view, timeoutMs),
+    groupPausesOf(core, host, known, timeoutMs)
   ])
   const owned = ownedBy(view)
   const hosts = hostsOfAll(view)
-  const expectedZones = new Map(
-    misplacedIn(view).flatMap(({ host, stage, expected }) => (stage === 'owner' ? [[host, expected]] : []))
-  )
+  const expectedZones = expectedZonesIn(view)
   // A host's own report is more recent than its row.
   const isFull = ({ name, disk }: HostView): boolean =>
     readiness.get(name)?.lacksRoom ?? (disk !== undefined && levelOf(disk) !== 'roomy')
@@ -168,11 +170,17 @@ export async function clusterShown(
       crashLoopsOf: host => readiness.get(host)?.crashLoops ?? [],
       lags,
       viewsAbroad,
+      groupPauses,
       full: hosts.filter(isFull).map(({ name }) => name),
       roomyInside: hosts.filter(isRoomyInside).map(({ name }) => name),
       blocking: hosts.flatMap(({ name }) => (readiness.get(name)?.blocksPuts === true ? name : []))
     })
   }
+}
+
+/** By the name of each owner that seems to lack the setting `zone`. */
+function expectedZonesIn(view: RingView): ReadonlyMap<string, readonly string[]> {
+  return new Map(misplacedIn(view).flatMap(({ host, stage, expected }) => (stage === 'owner' ? [[host, expected]] : [])))
 }
 
 /** Asks each other datacenter that has a disk above its mark. A host that does not answer is reported as unready. */

@@ -7,6 +7,7 @@ import { type Remedy, remedyIn, way } from '../../model/remedy.ts'
 import type { ClusterOutline, HostOutline } from '../cluster/host-remedies.ts'
 import { absentNames, awayNames, isUp } from '../cluster/host-states.ts'
 import type { Strain } from '../../actors/membership/host-protocol.ts'
+import { type GroupPause, pauseRemedy, pauseText } from '../groups/pause-words.ts'
 import { reasonRow } from './health-row.ts'
 import { awayWays, thirdHostWays } from './host-ways.ts'
 import { fullDiskPage, outageRemedy } from './machine-rows.ts'
@@ -42,6 +43,20 @@ export const reasonRows = {
     cause: 'too many of the hosts that hold them do not answer, so requests for their keys are refused',
     remedy: 'start the hosts that are down, or restart them if they hang: their data is kept',
     causedBy: ({ dc }, { hosts }) => awayNames(hosts.filter(host => dc === undefined || host.dc === dc))
+  }),
+  groups_paused: reasonRow<GroupPause>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: true,
+    detail: pauseText,
+    cause:
+      'a group runs only while a majority of these hosts answers. If the network is partitioned, groups continue on the side that has one',
+    remedy: (pause, { hosts }) =>
+      pauseRemedy(
+        pause,
+        hosts.flatMap(({ name, successor }) => (successor === undefined ? [] : name))
+      ),
+    causedBy: ({ unreachable = [] }) => unreachable
   }),
   /** `full` names owners and future owners. `partitions` refuse writes at the default n and w; other buckets may need more. */
   no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number; blocking?: readonly string[]; inside?: true }>({

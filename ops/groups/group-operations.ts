@@ -39,13 +39,14 @@ export const groupOperations = {
         starts_over: flag('Whether the group gets all existing keys again'),
         position: text('All changes before it are confirmed')
       }),
+      paused: text('Only if the groups are paused for lack of a quorum: why, and what to do'),
       cursor: nextCursor
     }),
     errors: [400, 503],
     async handle(admin, { bucket, cursor }, { sender }) {
-      const { groups } = await admin.groups.list(sender, bucket)
+      const { groups, ...pause } = await admin.groups.list(sender, bucket)
       const { rows, ...next } = pageOf(groups, cursor, each => `${each.bucket}\0${each.group}\0${each.prefix}`)
-      return { groups: rows, ...next }
+      return { groups: rows, ...pause, ...next }
     }
   }),
   'group-reset': operation({

@@ -1,8 +1,9 @@
 import { feedServerOf, sinceFirst } from '../../actors/feed/feed-protocol.ts'
 import type { GroupChanged, GroupName, GroupOrder, GroupsListed, GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
+import { groupOutageOf } from '../../actors/feed/groups/group-quorum.ts'
 import { sinceGap } from '../../actors/feed/groups/group-records.ts'
-import { isReachable } from '../../actors/ring/ring-view.ts'
-import { badRequest, errorOf } from '../../api/requests/errors.ts'
+import { isReachable, isReachableDirectly } from '../../actors/ring/ring-view.ts'
+import { badRequest, errorOf, StoreError } from '../../api/requests/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { isToken, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
@@ -12,6 +13,7 @@ import { keyPartOf } from '../../api/request-members.ts'
 import { SharedAnswers } from '../shared-answers.ts'
 import { resetLists } from './feed-reset.ts'
 import { groupMetrics } from './group-metrics.ts'
+import { pauseRemedy, pauseText } from './pause-words.ts'
 
 /** A group as requests and replies name it. */
 export interface NamedGroup {
@@ -51,6 +53,8 @@ export interface GroupShown extends NamedGroup {
 
 export interface GroupsShown {
   readonly groups: readonly GroupShown[]
+  /** Set if the groups can be listed although they are paused, as during a change of the ring: why, and what to do. */
+  readonly paused?: string
 }
 
 const timeoutMs = 10_000
@@ -77,7 +81,8 @@ export class GroupAdmin {
     if (bucket !== undefined) checkBucket(bucket)
     const { groups } = await this.#measure(ageMs)
     const known = groups.filter(each => (bucket ?? each.bucket) === each.bucket && knowsGroup(access, each))
-    return { groups: known.map(each => groupShown(access, each)) }
+    const paused = known.length === 0 ? undefined : this.#whyPaused()
+    return { groups: known.map(each => groupShown(access, each)), ...(paused !== undefined && { paused }) }
   }
 
   /** @param to `now`, `first` or a position */
@@ -141,8 +146,23 @@ export class GroupAdmin {
     this.#listed.forget()
   }
 
-  #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>, host = this.#host): Promise<Reply> {
-    return this.#core.ask<Reply>(refTo(feedServerOf(threadAddressOf(host, 'data-0'))), order, timeoutMs)
+  async #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>, host = this.#host): Promise<Reply> {
+    try {
+      return await this.#core.ask<Reply>(refTo(feedServerOf(threadAddressOf(host, 'data-0'))), order, timeoutMs)
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code !== 'unavailable' || host !== this.#host) throw error
+      throw errorOf({ ...error.fault, detail: this.#whyPaused() ?? error.message })
+    }
+  }
+
+  /** @returns the cause and its remedy; undefined if this host reaches a quorum of the hosts that store the positions */
+  #whyPaused(): string | undefined {
+    const { view } = this.#core
+    const outage = view && groupOutageOf(view, [view.replicas], isReachableDirectly)
+    if (outage === undefined) return undefined
+    const formers = view!.hosts.flatMap(({ name, isReplaced }) => (isReplaced ? name : []))
+    const remedy = pauseRemedy(outage, formers)
+    return `${pauseText({ seen_from: this.#host, ...outage })}. ${remedy.charAt(0).toUpperCase()}${remedy.slice(1)}`
   }
 }
 

@@ -108,6 +108,7 @@ function consoleOf(trouble: Trouble) {
 
 const reasons: Readonly<Record<HealthCode, HealthReason>> = {
   no_quorum: reasonOf('no_quorum', null, { partitions: 1, of: 4 }),
+  groups_paused: reasonOf('groups_paused', null, { owners: ['a', 'b'], unreachable: ['a'], needed: 2, seen_from: 'b' }),
   no_room: reasonOf('no_room', null, { full: ['a'], partitions: 0, of: 4 }),
   founding: reasonOf('founding', null, { joined: 4, of: 5 }),
   datacenter_leaving: reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'closed' }),
