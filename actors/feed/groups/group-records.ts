@@ -22,6 +22,7 @@ import type { FeedPorts } from '../feed-ports.ts'
 import { FeedReads } from '../feed-reads.ts'
 import type { GroupOwner } from './group-owner.ts'
 import type { GroupName } from './group-protocol.ts'
+import { groupPartition as partition } from './group-quorum.ts'
 
 /** Where a group continues. */
 export interface GroupPlace {
@@ -84,8 +85,6 @@ export interface FoundGroup {
 /** The position of a group whose place is not known. It gets a gap. */
 export const sinceGap = 'gap'
 
-/** All records lie in one partition, so that one scan lists and counts them. */
-const partition = 0
 const recordsBegin = `${groupBucket}\0` as Key
 /** Only a quorum of the owners can say that a group does not exist. */
 const options = Object.freeze({ level: 'quorum', sloppy: false })
