@@ -293,6 +293,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   const served = context.resources.shared.ring
   served.epoch = view.epoch
   served.voting = votingOf(view)
+  served.wire = state.ring.wire
   served.hasAllData = self !== undefined && hasAllData(view, self)
   // All members have confirmed that this host's directory is not an old copy.
   if (view.isUnconfirmed !== true) context.resources.dots.resume()

@@ -72,7 +72,10 @@ export type VnodeMessage =
        * drops those. Other expired values stay, but do not count as siblings.
        */
       readonly unexpired?: Siblings | undefined
+      /** The coordinator's wall clock, or the stamp of an erasure. */
       readonly modifiedMs: number
+      /** Set if the write is made again: the stamp that another owner has asked it to exceed. */
+      readonly rivalMs?: number | undefined
       /** Set by a clear. It decides what the tombstone replaces, and its stamp. */
       readonly clears?: Clearing | undefined
       readonly expiresMs: number

@@ -10,6 +10,7 @@ import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import { BulkWrites } from './writes/bulk-writes.ts'
+import { BusyKeys } from './writes/busy-keys.ts'
 import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import { keepExpiries } from './deletes/vnode-expiries.ts'
@@ -100,6 +101,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       strays: new VnodeStrays(partition, records, floors, sweeper, owed, context),
       voter: new VnodeVoter(partition, records, floors, owed),
       owed,
+      busyKeys: new BusyKeys(),
       bulk: new BulkWrites(partition, context),
       reader: context.resources.shared.reader,
       room: ampleRoom,

@@ -1,6 +1,6 @@
 import { type CausalContext, covers, withDots } from '../causal-context.ts'
 import { entryOf, kindOf, totalOf } from '../mergeable/entry.ts'
-import { isStampOfTouch, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
+import { fineStepMs, isStampOfTouch, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
 /*
@@ -44,7 +44,16 @@ export function clearedIn(
   const latest = newest(local)
   const last = isTouched(latest, winner) ? latest : winner
   const carried = local.versions.filter(version => version === last || continuesTotal(version, seen))
-  return { seen: withDots(seen, carried), modifiedMs: last === undefined ? wallMs : last.modifiedMs + 1 }
+  return { seen: withDots(seen, carried), modifiedMs: last === undefined ? wallMs : tombstoneStampOf(last, latest) }
+}
+
+/**
+ * A whole millisecond later than the value, which leaves room for touches that this replica has missed. On a busy key, that
+ * millisecond may already have later writes. The tombstone then stays below the one that this replica holds.
+ */
+function tombstoneStampOf({ modifiedMs }: Sibling, latest: Sibling | undefined): number {
+  const isRewritten = latest !== undefined && latest.modifiedMs >= modifiedMs + fineStepMs
+  return isRewritten ? Math.min(modifiedMs + 1, latest.modifiedMs - fineStepMs) : modifiedMs + 1
 }
 
 /** Whether the version is a counter's total whose sum includes one that `seen` covers. */

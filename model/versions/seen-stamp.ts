@@ -23,9 +23,3 @@ export function withSeenStamp(context: CausalContext, modifiedMs: number): Causa
 export function withCredibleStamp(seen: CausalContext, wallMs: number): CausalContext {
   return seenStampOf(seen) > wallMs + limits.seenStampAheadMsMax ? withoutEntry(seen, seenStampId) : seen
 }
-
-/** The first stamp from `wallMs` on that exceeds what a client has seen. */
-export function stampAfter(seen: CausalContext, wallMs: number): number {
-  const seenMs = seenStampOf(withCredibleStamp(seen, wallMs))
-  return seenMs === 0 ? wallMs : Math.max(wallMs, seenMs + 1)
-}

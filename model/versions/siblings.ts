@@ -149,6 +149,14 @@ export function stampOfWrite(modifiedMs: number): number {
   return isStampOfTouch(modifiedMs) ? modifiedMs + stampStepMs : modifiedMs
 }
 
+/** The step between the writes of a busy last-write-wins key. It leaves room for three touches, and for 128,000 writes a second. */
+export const fineStepMs = 8 * stampStepMs
+
+/** The first multiple of a step that exceeds `pastMs` by at least that step. */
+export function stampAfter(pastMs: number, stepMs: number): number {
+  return (Math.ceil(pastMs / stepMs) + 1) * stepMs
+}
+
 /** The stamp of a version after a touch: two or three steps later. */
 export function stampOfTouch({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {
   return (2 * Math.floor(modifiedMs / stampStepMs / 2) + 3) * stampStepMs

@@ -3,7 +3,7 @@ import { covers } from '../../model/causal-context.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf, type Key, keyText } from '../../model/key.ts'
 import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
-import { isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
+import { fineStepMs, isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import type { Machine, StoreWrite } from '../cluster/simulated-cluster.ts'
@@ -86,7 +86,7 @@ export class StampProof {
   #checkErasure(key: Key, version: Sibling): void {
     const latestMs = this.#latestMs.get(key) ?? 0
     if (!isErased(version)) this.#latestMs.set(key, Math.max(latestMs, version.modifiedMs))
-    else if (version.modifiedMs >= latestMs + 1)
+    else if (version.modifiedMs >= latestMs + fineStepMs)
       this.#world.report('I32', key, `${keyText(key)}: the erasure ${versionText(version)} would outrank the next write`)
   }
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import { covers } from '../../model/causal-context.ts'
 import { clearedIn, isTouched } from '../../model/deletes/clearing.ts'
 import { noTotal, storedEntry, totalEntry } from '../../model/mergeable/entry.ts'
-import { type Sibling, stampOfTouch } from '../../model/versions/siblings.ts'
+import { fineStepMs, type Sibling, stampOfTouch } from '../../model/versions/siblings.ts'
 import { siblings, version } from './records.ts'
 
 const found = version(3, 4, { modifiedMs: 1_000 })
@@ -31,6 +31,13 @@ t.test('clear: last write wins, the key was written since it was found → the t
   t.notOk(isTouched(touched, { ...found, tombstone: true }))
   t.notOk(isTouched({ ...touched, vnode: 5 }, touched), 'a concurrent version with the same stamp')
   t.strictSame(clearedIn(siblings([touched]), { seen, winner: undefined }, wallMs), { seen, modifiedMs: wallMs })
+})
+
+t.test('clear: last write wins, the key was written within a millisecond of what was found → the tombstone loses', async t => {
+  for (const stepMs of [fineStepMs, 0.5, 1]) {
+    const later = version(3, 5, { modifiedMs: found.modifiedMs + stepMs })
+    t.ok(clearedIn(siblings([later]), { seen, winner: found }, wallMs).modifiedMs < later.modifiedMs, `${stepMs} ms`)
+  }
 })
 
 t.test('clear: a counter has a new total → deleted only if it continues the total that was found', async t => {

@@ -29,6 +29,7 @@ import { updateFault } from '../writes/value-update.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import type { HintInspected, HintMessage, VnodeReply, Write } from '../vnode-protocol.ts'
 import { conditionFault } from '../writes/write-condition.ts'
+import type { BusyKeys } from '../writes/busy-keys.ts'
 import { mintedStampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from '../writes/minting.ts'
 
 const hintKeys: NoteKeys = { end: hintsEnd, receiverOf: targetOfHint, startOf: hintsStartOf }
@@ -81,7 +82,7 @@ export class VnodeHints {
    * Mints a write in place of the owners, none of which can be reached, and keeps it as a hint for the owner `target`.
    * @param own this host's own record of the key, from a time when it was an owner
    */
-  mint(message: Write, target: number, own: Uint8Array | undefined, context: VnodeContext): void {
+  mint(message: Write, target: number, own: Uint8Array | undefined, busyKeys: BusyKeys, context: VnodeContext): void {
     const { dots } = context.resources
     const local = this.#mergedHintsOf(message.key, context)
     const known = own === undefined ? local : mergeOfKey(message.key, decodeSiblings(own), local, context)
@@ -91,7 +92,7 @@ export class VnodeHints {
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
     const { value, contentType, expiresMs, tombstone } = message
-    const modifiedMs = mintedStampOf(message, known)
+    const modifiedMs = mintedStampOf(message, known, busyKeys, context)
     const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const resolved = withVersion(message, local, sibling, this.#hints.isComplete && dots.hasNoGaps, context)
     if ('code' in resolved) return refuse(message.replyTo, resolved, context)

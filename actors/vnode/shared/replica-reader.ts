@@ -16,6 +16,8 @@ export interface ServedRing {
   resizes: string
   /** Whether this host has everything that it owns. If not, a missing record does not mean that the key does not exist. */
   hasAllData: boolean
+  /** The wire version that all hosts support; 0 until the ring is known. */
+  wire: number
   /** The whole ring and the bucket table; undefined until they are known. */
   news?: RingNews | undefined
 }

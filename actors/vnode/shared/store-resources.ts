@@ -146,7 +146,7 @@ export function storeResources(
   readCache?: RecordPublisher,
   use: UseShare = soleShare(bucketsMax)
 ): ThreadResources {
-  const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
+  const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true, wire: 0 }
   const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
   const ledgers = { owed: new OwedLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }

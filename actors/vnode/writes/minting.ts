@@ -1,14 +1,16 @@
-import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../../model/causal-context.ts'
+import { type CausalContext, counterSeen, covers, descends, emptyContext, join } from '../../../model/causal-context.ts'
 import { clearedIn } from '../../../model/deletes/clearing.ts'
+import { isErased } from '../../../model/deletes/erasure.ts'
 import { isOfLaterEra, withEra, withoutEra } from '../../../model/versions/era.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { writeStandIn } from '../../../model/repair/hint.ts'
 import { limits } from '../../../model/limits.ts'
 import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
-import { stampAfter, withCredibleStamp, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
+import { seenStampOf, withCredibleStamp, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
 import {
   contextAfterWrite,
   contextForClient,
+  fineStepMs,
   isStampOfTouch,
   keptBy,
   merge,
@@ -18,14 +20,16 @@ import {
   renewed,
   type Sibling,
   type Siblings,
-  stampOfWrite,
+  stampAfter,
   write
 } from '../../../model/versions/siblings.ts'
 import { contextOfBytes, decodeSiblings, soleStampOf } from '../../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../../model/versions/value-coding.ts'
 import { isPlainVersion } from '../../../model/versions/version-family.ts'
+import { wireOfFineSteps } from '../../../model/wire-version.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Resolver, Write } from '../vnode-protocol.ts'
+import type { BusyKeys } from './busy-keys.ts'
 
 /** Size of a key on one replica: its concurrent versions, and the bytes of its record with uncompressed values. */
 export interface KeySize {
@@ -88,27 +92,49 @@ export function isCrowded(before: KeySize, after: KeySize): boolean {
  * Timestamp for a new version. In a last-write-wins bucket it is later than any that this replica or the client has seen, so that
  * the later write wins even if the hosts' clocks differ.
  */
-export function mintedStampOf({ modifiedMs, resolver, context = emptyContext }: Write, known: Siblings): number {
-  if (resolver !== 'last-write-wins') return modifiedMs
-  return stampOfWrite(Math.max(stampAfter(context, modifiedMs), (newest(known)?.modifiedMs ?? -1) + 1))
+export function mintedStampOf(message: Write, known: Siblings, busyKeys: BusyKeys, context: VnodeContext): number {
+  const { key, modifiedMs, rivalMs = -1 } = message
+  // An erasure, a touch and a clear have to lose against later writes, and so take their stamps from the value that they replace.
+  const isDerived = isErased(message) || message.renews !== undefined || message.clears !== undefined
+  if (message.resolver !== 'last-write-wins' || isDerived) return modifiedMs
+  const heldMs = newest(known)?.modifiedMs ?? -1
+  const pastMs = Math.max(heldMs, rivalMs, unknownStampOf(message, known, heldMs))
+  const wallMs = Math.floor(modifiedMs)
+  return allowsFineSteps(context)
+    ? busyKeys.takeStamp(key, pastMs, wallMs, context.now())
+    : Math.max(wallMs, stampAfter(pastMs, 1))
+}
+
+/** The latest stamp that the client has seen; -1 if this replica holds that version or a later one. */
+function unknownStampOf({ context = emptyContext, modifiedMs }: Write, known: Siblings, heldMs: number): number {
+  const seenMs = seenStampOf(withCredibleStamp(context, modifiedMs))
+  // A context rounds its stamp up. If that counted each time, a busy key would still gain a millisecond with each write.
+  return seenMs === 0 || (seenMs <= Math.ceil(heldMs) && descends(known.context, context)) ? -1 : seenMs
+}
+
+/** An owner of an earlier release would have each write with a fine step stamped again. */
+export function allowsFineSteps({ resources }: VnodeContext): boolean {
+  return resources.shared.ring.wire >= wireOfFineSteps
 }
 
 /**
  * After a merge, finds a version that the sender has to reckon with: one that it has not seen and that stays as a sibling, or one
  * that its stamp has to exceed if the last write wins.
+ * @param mayBeFine see `allowsFineSteps`
  * @returns its timestamp; undefined if there is none
  */
 export function rivalStampOf(
   before: Uint8Array | undefined,
   merged: Uint8Array,
   incoming: Uint8Array,
-  resolver: Resolver
+  resolver: Resolver,
+  mayBeFine: boolean
 ): number | undefined {
   if (before === undefined) return undefined
   if (resolver === 'last-write-wins') {
-    // The usual case needs no decoding: the write is of a later millisecond.
-    if (Math.floor(soleStampOf(before)) < Math.floor(soleStampOf(incoming))) return undefined
-    return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)))
+    // The usual case needs no decoding: the write is a step later.
+    if (isStepLater(soleStampOf(incoming), soleStampOf(before), mayBeFine)) return undefined
+    return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)), mayBeFine)
   }
   if (merged === incoming) return undefined
   const { versions } = decodeSiblings(merged)
@@ -116,17 +142,26 @@ export function rivalStampOf(
   return versions.length < 2 ? undefined : versions.find(({ vnode, counter }) => !covers(seen, vnode, counter))?.modifiedMs
 }
 
+/** The step that a write has taken. Only that of a busy key has a fraction in its stamp. */
+function stepOf(writtenMs: number, mayBeFine: boolean): number {
+  return mayBeFine && !Number.isInteger(writtenMs) ? fineStepMs : 1
+}
+
+function isStepLater(writtenMs: number, heldMs: number, mayBeFine: boolean): boolean {
+  return Math.floor(heldMs) < Math.floor(writtenMs) || heldMs + stepOf(writtenMs, mayBeFine) <= writtenMs
+}
+
 /**
- * A write needs a later millisecond than the version that it meets, even if it replaces that. Otherwise the copy that a touch makes
- * of that version would win, and so would the tombstone of its erasure.
+ * A write has to be a step later than the version that it meets, even if it replaces that. Otherwise the copy that a touch makes of
+ * that version would win, and so would the tombstone of its erasure.
  */
-function stampToExceed(held: Sibling | undefined, received: Sibling | undefined): number | undefined {
+function stampToExceed(held: Sibling | undefined, received: Sibling | undefined, mayBeFine: boolean): number | undefined {
   if (held === undefined || received === undefined || (held.vnode === received.vnode && held.counter === received.counter))
     return undefined
   if (newestFirst(held, received) < 0) return held.modifiedMs
-  if (isStampOfTouch(received.modifiedMs) || Math.floor(held.modifiedMs) < Math.floor(received.modifiedMs)) return undefined
+  if (isStampOfTouch(received.modifiedMs) || isStepLater(received.modifiedMs, held.modifiedMs, mayBeFine)) return undefined
   // The loser of a tie may be made again as well, and the two must not tie once more.
-  return held.modifiedMs + 1
+  return held.modifiedMs + stepOf(received.modifiedMs, mayBeFine)
 }
 
 const forgottenDots = fault(

@@ -16,9 +16,11 @@ import type { VnodeOwed } from '../repair/vnode-owed.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Replicate, VnodeReply, Write } from '../vnode-protocol.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
+import type { BusyKeys } from './busy-keys.ts'
 import { declineGroupGrowth, declineGrowth } from './declined-values.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import {
+  allowsFineSteps,
   isCrowded,
   mintedStampOf,
   quorumRecordOf,
@@ -43,6 +45,7 @@ export interface WritingVnode {
   readonly records: VnodeRecords
   readonly hints: VnodeHints
   readonly owed: VnodeOwed
+  readonly busyKeys: BusyKeys
   /** The host's room when this vnode last got a message. */
   room: Readonly<HostRoom>
   writes: number
@@ -77,7 +80,7 @@ export function mint(state: WritingVnode, message: Write, context: VnodeContext)
   const before = recordIn(state.partition, key, context, true)
   // The mailbox has checked an earlier reading of the clock. If the thread froze since, the write would outrank later ones.
   if (context.now() >= context.deadlineMs) return refuse(replyTo, timeIsUp, context)
-  if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
+  if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, state.busyKeys, context)
   const draft = draftOf(state, message, before, context)
   if ('code' in draft) return refuse(replyTo, draft, context)
   if (draft.kind === 'crowded') return context.send(replyTo, draft)
@@ -106,8 +109,7 @@ function draftOf(state: WritingVnode, message: Write, before: Uint8Array | undef
   if (admitted === undefined) return readIsPurged
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
-  // An erasure has to lose against every write that the expired value would have lost against.
-  const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message, local)
+  const modifiedMs = mintedStampOf(message, local, state.busyKeys, context)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const added = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
   if ('code' in added) return added
@@ -162,7 +164,7 @@ export function replicate(state: WritingVnode, message: Replicate, context: Vnod
   const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
   if (noRoom) return refuse(message.replyTo, noRoom, context)
   state.writes++
-  const newerMs = rivalStampOf(before, merged, incoming, message.resolver)
+  const newerMs = rivalStampOf(before, merged, incoming, message.resolver, allowsFineSteps(context))
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
   const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)

@@ -1,0 +1,73 @@
+import t from 'tap'
+import { BusyKeys, followedKeysMax, gainMsMax } from '../../../actors/vnode/writes/busy-keys.ts'
+import { rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
+import { keyOfText } from '../../../model/key.ts'
+import { fineStepMs, isStampOfTouch, stampOfTouch } from '../../../model/versions/siblings.ts'
+import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { siblings, version } from '../../model/records.ts'
+import fc from '../../properties.ts'
+
+const key = keyOfText('b', 'k')
+const startMs = 1_800_000_000_000
+
+t.test('stamps: any pauses, touches and skew → each is a step later, and gains little on the time that has passed', async () => {
+  const write = fc.tuple(fc.constantFrom(0.02, 0.02, 0.02, 0.1, 0.9, 3), fc.boolean())
+  fc.assert(
+    fc.property(fc.array(write, { minLength: 400, maxLength: 900 }), fc.constantFrom(0, 70, 3_600_000), (writes, skewMs) => {
+      const keys = new BusyKeys()
+      let [nowMs, heldMs] = [0, startMs + skewMs]
+      return writes.every(([pauseMs, isTouched]) => {
+        nowMs += pauseMs
+        const pastMs = isTouched ? stampOfTouch({ modifiedMs: heldMs }) : heldMs
+        heldMs = keys.takeStamp(key, pastMs, startMs + Math.floor(nowMs), nowMs)
+        return heldMs >= pastMs + fineStepMs && !isStampOfTouch(heldMs) && heldMs < startMs + skewMs + nowMs + gainMsMax + 4
+      })
+    })
+  )
+})
+
+for (const [name, pauseMs, jumpMs] of [
+  ['1,000 writes a second', 1, 0],
+  ['100 writes a second, each after a jump of another host’s clock', 10, 60_000]
+] as const)
+  t.test(`stamps: an hour ahead of the clock, ${name} → every step is a whole millisecond`, async t => {
+    const keys = new BusyKeys()
+    let heldMs = startMs + 3_600_000
+    const steps = new Set<number>()
+    for (let nowMs = 0; nowMs < 5_000; nowMs += pauseMs) {
+      const pastMs = heldMs + jumpMs
+      heldMs = keys.takeStamp(key, pastMs, startMs + nowMs, nowMs)
+      steps.add(heldMs - pastMs)
+    }
+    t.strictSame([...steps], [1])
+  })
+
+t.test('stamps: more keys than a vnode follows → a busy one keeps its fine steps, and a new one is followed later', async t => {
+  const keys = new BusyKeys()
+  function lastStep(name: string, count: number, nowMs: number): number {
+    const stamps = [startMs + 1_000]
+    for (let left = count; left > 0; left--) stamps.unshift(keys.takeStamp(keyOfText('b', name), stamps[0]!, startMs, nowMs))
+    return stamps[0]! - stamps[1]!
+  }
+  t.equal(lastStep('busy', 100, 0), fineStepMs)
+  for (let at = 1; at < followedKeysMax; at++) lastStep(`quiet ${at}`, 1, 0)
+  t.strictSame([lastStep('new', 100, 0), lastStep('new', 100, 1)], [1, fineStepMs])
+})
+
+t.test(
+  'an owner meets a write: only a stamp with a fraction may be less than a millisecond later, once all hosts agree',
+  async t => {
+    const record = (vnode: number, modifiedMs: number) => encodeSiblings(siblings([version(vnode, 1, { modifiedMs })]))
+    function rivalOf(heldMs: number, writtenMs: number, mayBeFine = true): number | undefined {
+      const incoming = record(5, writtenMs)
+      return rivalStampOf(record(3, heldMs), incoming, incoming, 'last-write-wins', mayBeFine)
+    }
+    const fineMs = 100 + fineStepMs
+    const touchedMs = stampOfTouch({ modifiedMs: 100 })
+    t.strictSame([rivalOf(100, 101), rivalOf(100, fineMs)], [undefined, undefined])
+    t.equal(rivalOf(100, fineMs, false), 101)
+    t.equal(rivalOf(100, 100), 101)
+    t.equal(rivalOf(fineMs, fineMs), fineMs + fineStepMs)
+    t.equal(rivalOf(touchedMs, fineMs), touchedMs + fineStepMs)
+  }
+)
