@@ -11,6 +11,7 @@ import { natsDoorSpec } from '../api/nats/nats-door.ts'
 import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import type { Bus } from '../bus/bus.ts'
 import { Interest } from '../bus/nats/interest.ts'
+import { NatsBus } from '../bus/nats/nats-bus.ts'
 import { clientHost } from '../bus/subjects/subject.ts'
 import { LoadCounts } from '../model/busiest/load-counts.ts'
 import { auditOf } from '../ops/audit/thread-audit.ts'
@@ -124,6 +125,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const faultyBus = settings.takesFaults ? new FaultyBus(bus) : undefined
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
   const { door, clients, silences } = doors ?? {}
+  for (const each of [bus, clients]) if (each instanceof NatsBus) each.hasStoodStill = silences?.hasStoodStill
   const keeping = { partition: index, era: settings.listEra, saved: takeSavedChanges(settings, seat.log) }
   const resources = storeResources(store, dots, settings.store, keeping, traces.spans, readCache, useShareOf(use.buckets, index))
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors, silences })

@@ -144,12 +144,14 @@ export const mutants = {
   // A write keeps the millisecond of the version that it replaces, and loses to a touch or an erasure of that.
   'shared-millisecond': {
     kind: 'last-write-wins',
-    edits: [['actors/vnode/writes/minting.ts', 'return held.modifiedMs + 1', 'return undefined']]
+    edits: [
+      ['actors/vnode/writes/minting.ts', 'return held.modifiedMs + stepOf(received.modifiedMs, mayBeFine)', 'return undefined']
+    ]
   },
   // A write is stamped before a value that only its client has seen, and loses to a touch or an erasure of that.
   'unseen-stamp': {
     kind: 'last-write-wins',
-    edits: [['actors/vnode/writes/minting.ts', 'stampAfter(context, modifiedMs)', 'modifiedMs']]
+    edits: [['actors/vnode/writes/minting.ts', 'unknownStampOf(message, known, heldMs)', '-1']]
   },
   // An owner votes for a version that the floor of another owner covers.
   'vote-under-floor': {
@@ -175,9 +177,9 @@ export const mutants = {
   // The wait for credit is not part of a write's age.
   'free-wait-for-credit': { kind: 'plain', edits: [['bus/delivery/outbox.ts', 'this.#date(destination, atMs, budgetMs)', '']] },
   // A restarted thread believes what a frame says about the clock of its earlier life.
-  'own-earlier-clock': { kind: 'plain', edits: [['bus/delivery/inbox.ts', 'peer === account.id ?', 'true ?']] },
+  'own-earlier-clock': { kind: 'plain', edits: [['bus/delivery/inbox.ts', 'peer === account?.id ?', 'true ?']] },
   // A sender keeps what it knew of a thread's clock when that thread restarts.
-  'kept-peer-clock': { kind: 'plain', edits: [['bus/delivery/credit.ts', 'account.clock = new PeerClock()', '']] },
+  'kept-peer-clock': { kind: 'plain', edits: [['bus/delivery/credit.ts', 'account.clock = account.clock.next()', '']] },
   // A write whose time ran out during its read gets another millisecond to mint.
   'late-mint': { kind: 'mergeable', edits: [['actors/coordinator/coordinator-state.ts', 'Number.MIN_VALUE', '1']] },
   // A vnode mints whatever its mailbox has let through.

@@ -65,6 +65,9 @@ export class Silences {
     for (const absence of this.#absences.values()) absence.close()
   }
 
+  /** Whether the thread or its server is silent, or has only just been. */
+  readonly hasStoodStill = (): boolean => this.server.heldMs > 0 || this.server.silentMs(this.clock.now()) > 0
+
   /** The rule. @param heldMs how long the write may have been held up @returns undefined if it may begin */
   refusal(heldMs: number, timeoutMs: number): Fault | undefined {
     if (heldMs < timeoutMs) return undefined

@@ -179,7 +179,7 @@ export class CreditLedger {
   /** The other thread has restarted, or this is its first note. Whatever was sent before no longer counts as in flight. */
   #resetPeer(account: CreditAccount, id: number, sent: number): void {
     account.peer = id
-    account.clock = new PeerClock()
+    account.clock = account.clock.next()
     account.seen = sent
     account.acknowledged = 0
     account.taken = account.sent
@@ -206,7 +206,7 @@ export function reserveNote(writer: Writer): number {
 
 /** @param account undefined for frames that go to every host */
 export function writeNote(buffer: Buffer, at: number, account: CreditAccount | undefined, timeMs: number): void {
-  buffer.writeDoubleLE(timeMs, at + timeAt)
+  buffer.writeDoubleLE(account?.clock.shownAt(timeMs) ?? timeMs, at + timeAt)
   buffer.writeDoubleLE(account?.clock.leadAt(timeMs) ?? Number.NEGATIVE_INFINITY, at + leadAt)
   putU32(buffer, at + countsAt, account?.id ?? 0)
   putU32(buffer, at + countsAt + 4, account?.sent ?? 0)

@@ -29,6 +29,7 @@ export class Inbox {
   readonly #onMalformed: ((error: Error) => void) | undefined
   readonly #fromClientsOnly: boolean
   readonly #ledger: CreditLedger | undefined
+  readonly #hasStoodStill: (() => boolean) | undefined
   readonly #pieces = new PieceCollector()
   readonly #undated = new UndatedMessages()
   /** Flags of the current frame. */
@@ -38,19 +39,22 @@ export class Inbox {
    * @param onMalformed called for each frame or message that is dropped
    * @param fromClientsOnly accept only frames of application clients, and reply only to their sender
    * @param ledger the ledger of the `Outbox`; if undefined, credit notes are ignored
+   * @param hasStoodStill see `PeerClock.heard`
    */
   constructor(
     self: ThreadAddress,
     codec: Codec,
     onMalformed?: (error: Error) => void,
     fromClientsOnly = false,
-    ledger?: CreditLedger
+    ledger?: CreditLedger,
+    hasStoodStill?: () => boolean
   ) {
     this.#self = self
     this.#codec = codec
     this.#onMalformed = onMalformed
     this.#fromClientsOnly = fromClientsOnly
     this.#ledger = ledger
+    this.#hasStoodStill = hasStoodStill
   }
 
   /** Bytes of incomplete messages, of which some pieces are missing. */
@@ -157,7 +161,8 @@ export class Inbox {
     if (!(Math.abs(timeMs) < timeMsMax && leadMs < timeMsMax)) reader.fail('its times are not those of a clock')
     const nowMs = ledger.now()
     // An earlier life of this thread had another clock.
-    account?.clock.heard(timeMs, peer === account.id ? leadMs : Number.NEGATIVE_INFINITY, (flags & isAnswer) !== 0, nowMs)
+    const ownLeadMs = peer === account?.id ? leadMs : Number.NEGATIVE_INFINITY
+    account?.clock.heard(timeMs, ownLeadMs, (flags & isAnswer) !== 0, nowMs, this.#hasStoodStill)
     return { account, clock: account?.clock, caller, theirMs: timeMs, nowMs }
   }
 

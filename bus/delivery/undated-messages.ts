@@ -39,6 +39,7 @@ export class UndatedMessages {
    * @returns false if it waits: ask its sender for an answer
    */
   take(envelope: Envelope, frame: Uint8Array, { clock, caller, theirMs, nowMs }: Arrival, deliver: Deliver): boolean {
+    clock?.allowForSlewing()
     let queue = this.isEmpty ? undefined : clock && this.#queues.get(clock)
     const ageMs = queue === undefined ? clock?.ageOf(theirMs, envelope.budgetMs) : undefined
     const isFull = this.#bytes >= limits.undatedBytesMax || this.#count >= limits.undatedMessagesMax

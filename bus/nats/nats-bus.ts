@@ -81,6 +81,8 @@ export interface NatsBusFigures extends BusFigures {
  */
 export class NatsBus implements Bus {
   readonly thread: ThreadAddress
+  /** Set by a thread that watches for pauses of its own: see `PeerClock.heard`. */
+  hasStoodStill: (() => boolean) | undefined
   /** Set by `connect` before the bus is used. */
   #homeConnection!: HomeConnection
   readonly #links: DirectLinks | undefined
@@ -135,7 +137,8 @@ export class NatsBus implements Bus {
           detail: `${to} has stopped accepting messages: ${messages} messages for it were refused`
         })
     })
-    this.#inbox = new Inbox(thread, codec, onMalformed, scheme.door === 'c' && !isClient, this.#outbox.ledger)
+    const hasStoodStill = (): boolean => this.hasStoodStill?.() === true
+    this.#inbox = new Inbox(thread, codec, onMalformed, scheme.door === 'c' && !isClient, this.#outbox.ledger, hasStoodStill)
     this.#deliver = envelope => this.#receiver?.deliver(envelope)
     this.#links = direct && this.#directLinks(direct)
     this.#routes = new Routes(scheme, thread, this.#links)

@@ -55,6 +55,18 @@ await t.test('silence: the thread stands still past the timeout → refusals for
   t.strictSame([metrics.snapshot().find(({ name }) => name === 'writes_held_up_total')?.series[0]?.value, seen.warnings], [4, 1])
 })
 
+for (const part of ['thread', 'server'] as const)
+  await t.test(`silence: the ${part} has stood still → the bus learns of it at once, and for a moment`, async t => {
+    const { clock, freeze, silences, ...parts } = rig()
+    const answers = [silences.hasStoodStill()]
+    await freeze(parts[part], 1_500)
+    for (const ms of [0, 100, 1_000]) {
+      if (ms > 0) await clock.advanceAsync(ms)
+      answers.push(silences.hasStoodStill())
+    }
+    t.strictSame(answers, [false, true, true, false])
+  })
+
 await t.test('silence: a short one follows a long one → work that began before both is told of the long one', async t => {
   const { clock, thread, freeze, silences } = rig()
   const begunMs = []

@@ -20,13 +20,14 @@ class End {
   readonly outbox: Outbox
   readonly #inbox: Inbox
   nowMs: number
+  hasStoodStill = false
 
   constructor(host: string, nowMs: number, life = 1) {
     this.thread = threadAddressOf(host, 'data-0')
     this.nowMs = nowMs
     const options = { life, now: () => this.nowMs }
     this.outbox = new Outbox(this.thread, codec, (_, frame) => void this.frames.push(Buffer.from(frame.view())), options)
-    this.#inbox = new Inbox(this.thread, codec, undefined, false, this.outbox.ledger)
+    this.#inbox = new Inbox(this.thread, codec, undefined, false, this.outbox.ledger, () => this.hasStoodStill)
   }
 
   add(other: End, { atMs = this.nowMs, bytes = 1, number = 0, budget = budgetMs } = {}): void {
@@ -89,7 +90,7 @@ for (const bytes of [1, 2 * limits.busMessageBytesMax])
       pass(3_000)
       a.add(b, { atMs, bytes })
       a.add(b)
-      t.strictSame(exchange(a, b), [[3_000, 0], []])
+      t.strictSame(exchange(a, b), [[], [3_000, 0]])
     }
   )
 
@@ -105,7 +106,7 @@ t.test('ages: a message waits for credit → that time counts', async t => {
   const { a, b, pass } = acquainted()
   while (!a.outbox.isShort) a.add(b, { bytes: 500_000 })
   pass(1_500)
-  t.strictSame(exchange(a, b)[1], [1_500])
+  t.strictSame(exchange(a, b)[1]!.at(-1), 1_500)
 })
 
 t.test('ages: a day without frames → the clocks are compared again, and the drift costs the message nothing', async t => {
@@ -114,6 +115,76 @@ t.test('ages: a day without frames → the clocks are compared again, and the dr
   b.nowMs += 20_000
   a.add(b)
   t.strictSame(exchange(a, b), [[], [0]])
+})
+
+for (const gainMs of [3_000, -3_000])
+  for (const heldMs of [0, 2_500, 6_000])
+    t.test(
+      `ages: the sender's clock gains ${gainMs} ms in an idle 40 s, and a write waits ${heldMs} ms → its true age`,
+      async t => {
+        const { a, b, pass } = acquainted()
+        pass(40_000)
+        a.nowMs += gainMs
+        a.add(b)
+        pass(heldMs)
+        t.strictSame(exchange(a, b), [[], [heldMs]])
+        a.add(b)
+        t.strictSame(b.read(a), [0], 'the next one does not wait')
+      }
+    )
+
+t.test("ages: the receiver stands still just as long as the sender's clock has gained → the write has its true age", async t => {
+  const { a, b, pass } = acquainted()
+  pass(40_000)
+  a.nowMs += 3_000
+  a.add(b, { budget: 0 })
+  a.outbox.flush()
+  a.add(b)
+  pass(3_000)
+  b.hasStoodStill = true
+  b.read(a)
+  b.hasStoodStill = false
+  a.read(b)
+  t.strictSame(b.read(a), [3_000])
+})
+
+t.test('ages: a sender with a fast clock keeps writing while its frames are held up → none seems younger than it is', async t => {
+  const { a, b, pass } = acquainted()
+  for (let count = 0; count < 30; count++) {
+    a.add(b)
+    a.outbox.flush()
+    pass(1_200)
+    a.nowMs += 100
+  }
+  t.strictSame(exchange(a, b), [[], Array.from({ length: 30 }, (_, at) => (30 - at) * 1_300)])
+})
+
+t.test('ages: a write is on time after an idle 40 s → it does not wait', async t => {
+  const { a, b, pass } = acquainted()
+  pass(40_000)
+  a.add(b)
+  t.strictSame(b.read(a), [20])
+})
+
+t.test('ages: a receiver has doubted the clocks, and the sender restarts → both ways, ages are still right', async t => {
+  const { a, b, pass } = acquainted()
+  pass(40_000)
+  a.add(b)
+  pass(1_000)
+  exchange(a, b)
+  b.add(a)
+  pass(300)
+  t.strictSame(exchange(b, a).flat(), [300])
+  const next = new End('a', 0, 99)
+  b.add(next, { budget: 0 })
+  next.read(b)
+  next.add(b)
+  b.nowMs += 400
+  next.nowMs += 400
+  t.strictSame(exchange(next, b).flat(), [400])
+  next.add(b)
+  b.nowMs += 400
+  t.strictSame(b.read(next), [400])
 })
 
 for (const nowMs of [0, 1e9])
@@ -135,7 +206,7 @@ for (const awake of ['a', 'b'] as const)
     a.read(b)
     a.add(b)
     pass(900)
-    t.strictSame(exchange(a, b).flat(), [900])
+    t.strictSame(exchange(a, b).flat().at(-1), 900)
   })
 
 t.test('ages: a round trip of 400 ms → only the first message waits for one', async t => {
