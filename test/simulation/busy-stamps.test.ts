@@ -68,18 +68,6 @@ for (const [name, hosts, terms] of [
     t.ok(aheadMs < 2 * gainMsMax, `${aheadMs} ms ahead`)
   })
 
-t.test('busy key: the writes bring the context of a read → its stamp stays near the clock', async t => {
-  const { cluster, client, leadMs, recordAt } = site(2)
-  client.put('h1', key, 'first')
-  for (let round = 0; round < 200; round++) {
-    const { context } = recordAt('h1')
-    for (let count = 0; count < 20; count++) client.startPut('h1', key, 'next', 0, { context })
-  }
-  const aheadMs = leadMs('h1')
-  t.ok(aheadMs < 2 * gainMsMax, `${aheadMs} ms ahead`)
-  t.strictSame(cluster.crashes, [])
-})
-
 t.test('busy key: a host dies with a failed write, and returns after a delete → the key stays deleted', async t => {
   const { cluster, client, burst, pass } = site(3)
   burst(['h1'], 3_000)

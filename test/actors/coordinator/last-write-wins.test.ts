@@ -129,19 +129,6 @@ for (const kind of ['put', 'delete'] as const)
     t.equal(seenStampOf(written.context), newest(written)!.modifiedMs, 'the next reader learns the new stamp')
   })
 
-t.test(
-  'last-write-wins: a client has seen a later value of the millisecond that the owner holds → the write exceeds it',
-  async t => {
-    const rig = lastWriteWinsRig()
-    rig.puts(200)
-    const held = recordIn(rig.vnodeRequests.splice(0).at(-1)!.message)
-    const unseenMs = Math.ceil(newest(held)!.modifiedMs)
-    t.ok(newest(held)!.modifiedMs < unseenMs - 0.1, 'the key is busy')
-    rig.put({}, { context: withDots(held.context, [{ vnode: vnodeIdOf(7, 1), counter: 1 }]) })
-    t.ok(versionIn(rig.stores('h2')).modifiedMs > unseenMs)
-  }
-)
-
 t.test('last-write-wins: a context names a stamp beyond the limit → neither the version nor the record takes it', async t => {
   const written = recordAfter('put', valueAhead(limits.seenStampAheadMsMax + hourMs).context)
   t.ok(newest(written)!.modifiedMs < seenStampOf(valueAhead(hourMs).context))

@@ -1,9 +1,14 @@
 import t from 'tap'
+import type { VnodeContext } from '../../../actors/vnode/shared/store-resources.ts'
+import type { Write } from '../../../actors/vnode/vnode-protocol.ts'
 import { BusyKeys, followedKeysMax, gainMsMax } from '../../../actors/vnode/writes/busy-keys.ts'
-import { rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
+import { mintedStampOf, rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
+import { type CausalContext, withCounter } from '../../../model/causal-context.ts'
 import { keyOfText } from '../../../model/key.ts'
+import { withSeenStamp } from '../../../model/versions/seen-stamp.ts'
 import { fineStepMs, isStampOfTouch, stampOfTouch } from '../../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { wireOfFineSteps } from '../../../model/wire-version.ts'
 import { siblings, version } from '../../model/records.ts'
 import fc from '../../properties.ts'
 
@@ -69,5 +74,22 @@ t.test(
     t.equal(rivalOf(100, 100), 101)
     t.equal(rivalOf(fineMs, fineMs), fineMs + fineStepMs)
     t.equal(rivalOf(touchedMs, fineMs), touchedMs + fineStepMs)
+  }
+)
+
+t.test(
+  'stamps: a busy key is written with a context → its rounded stamp counts only if the replica lacks its version',
+  async t => {
+    const keys = new BusyKeys()
+    let heldMs = startMs
+    for (let count = 0; count < 100; count++) heldMs = keys.takeStamp(key, heldMs, startMs, 0)
+    const { context, versions } = siblings([version(3, 1, { modifiedMs: heldMs })])
+    const held = { context: withSeenStamp(context, heldMs), versions }
+    const thread = { now: () => 0, resources: { shared: { ring: { wire: wireOfFineSteps } } } } as unknown as VnodeContext
+    const stampWith = (seen: CausalContext): number =>
+      mintedStampOf({ key, resolver: 'last-write-wins', modifiedMs: startMs, context: seen } as Write, held, keys, thread)
+    t.ok(heldMs < Math.ceil(heldMs))
+    t.equal(stampWith(held.context), heldMs + fineStepMs)
+    t.equal(stampWith(withCounter(held.context, 5, 1)), Math.ceil(heldMs) + fineStepMs)
   }
 )
