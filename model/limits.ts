@@ -240,6 +240,9 @@ export const limits = Object.freeze({
   /** A NATS door keeps as many requests in flight as it serves in this time, and at least this many. */
   intakePeriodMs: 100,
   intakeRequestsMin: 256,
+  /** Callers that a NATS door tells apart in an overload, and names that it has seen only once. All others count as one caller. */
+  callersMax: 4_096,
+  strangersMax: 16_384,
   /** Hedges, hints and retries that one success earns for hosts that are merely busy, and how many can be saved up. */
   repeatsPerSuccess: 0.005,
   repeatsSavedMax: 64,

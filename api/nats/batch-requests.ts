@@ -15,7 +15,8 @@ import { StoreError } from '../requests/errors.ts'
 import { jsonTextOf, membersOf, unknownMember } from '../../model/json-text.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
-import { begin, clientOf, refuse, succeed, userBehind } from './door-requests.ts'
+import { chargeMore, userBehind } from './door-callers.ts'
+import { begin, clientOf, refuse, succeed } from './door-requests.ts'
 import { header, textReply } from './kv-reply.ts'
 import { givenBy, type KvAction, type KvRequest, nothingGiven, withMessageId } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
@@ -46,6 +47,7 @@ export function serveBatch(state: State, incoming: Incoming, context: DoorContex
   const results = new BatchResults(texts.length, limits.busMessageBytesMax - headerBytesMax)
   clientOf(state, reply).add(texts.length - 1, 0)
   state.entered.add(texts.length - 1)
+  chargeMore(state, incoming, texts.length - 1, 0, nowMs)
   for (const [index, text] of texts.entries()) {
     // The first operation was counted with the message.
     const operation = (index === 0 ? undefined : excessOf(state, incoming, nowMs)) ?? batchOperationOf(text, terms)

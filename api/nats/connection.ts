@@ -2,6 +2,7 @@ import type { MsgHdrs } from 'nats'
 import type { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import type { CallerQueue } from '../../model/load/fair-queue.ts'
 
 /** Parts of an application-account connection that the doors use. The owner of the connection closes it. */
 export type DoorConnection = Pick<HostConnection, 'subscribe' | 'publish'>
@@ -25,6 +26,8 @@ export interface Incoming {
   readonly startedMs: number
   /** How long a silence may have held it up before that. */
   readonly heldMs: number
+  /** Undefined until `callerOf` has looked it up. */
+  caller: CallerQueue<Incoming> | undefined
 }
 
 /**

@@ -1,10 +1,15 @@
 import { processInbox } from '../../bus/subjects/subject.ts'
+import { loadOf } from '../../model/busiest/load-counts.ts'
 import { type Fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
+import type { Admission } from '../../model/load/admission.ts'
+import type { CallerQueue } from '../../model/load/fair-queue.ts'
+import { placesOf } from '../../model/load/intake-limit.ts'
 import { serveBatch } from './batch-requests.ts'
 import { takePull } from './change-requests.ts'
 import type { Incoming } from './connection.ts'
-import { inFlightOf, refuse, serve, userBehind } from './door-requests.ts'
+import { callerOf, userBehind } from './door-callers.ts'
+import { inFlightOf, refuse, serve } from './door-requests.ts'
 import { serveJobs } from './job-requests.ts'
 import { overloadFault } from './kv-reply.ts'
 import { givenBy } from './kv-request.ts'
@@ -12,12 +17,15 @@ import type { DoorContext, State } from './nats-door-state.ts'
 
 /*
  * Requests wait at the door until the cluster has room for them. Nothing has been done for them yet, so this is where the excess
- * of an overload is refused. See docs/decisions/0012-overload.md.
+ * of an overload is refused. Callers take turns, so the heaviest one waits longest, and is refused first.
+ * See docs/decisions/0012-overload.md.
  */
 
 /** Most requests waiting or in flight at one door, and most bytes of those that wait. Further ones are refused at once. */
 export const requestsMax = 8192
 const waitingBytesMax = 128 * 1024 * 1024
+/** Room beyond these limits, so that a caller that has filled the door does not keep others out, and what one caller gets of it. */
+const reserve = { requests: 1024, bytes: 16 * 1024 * 1024, share: 1 / 16 }
 /** Most requests that are started together. Other actors of the thread have their turn before the rest. */
 const listMax = 256
 
@@ -28,67 +36,109 @@ const doorIsFull = overloadFault(
 /** The text is short, since most replies may be this one. */
 const overloaded = overloadFault('overloaded: retry at a lower rate')
 
-/** Checked on arrival. @returns the reason for a refusal; undefined to continue */
-export function excess(state: State, { subject, about, reply, data, startedMs: nowMs }: Incoming): Fault | undefined {
-  const { limits: ofClients } = state.args
-  if (ofClients.isAny) {
-    const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
-    const why = ofClients.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
-    if (why !== undefined) return why
-  }
-  if (about === undefined) return state.urgent.length < requestsMax ? undefined : shed(state, doorIsFull)
-  if (state.arrived.length + state.pending.size >= requestsMax) return shed(state, doorIsFull)
-  const isFull = state.arrived.length >= state.intake.limit && state.admission.refusesMore(nowMs)
-  return isFull || state.arrivedBytes >= waitingBytesMax ? shed(state, overloaded) : undefined
+/** Number of requests that have arrived, and have not begun. */
+export function arrivedAt({ admitted, waiting }: State): number {
+  return admitted.length + waiting.size
 }
 
-export function enqueue(state: State, incoming: Incoming, context: DoorContext): void {
-  if (incoming.about === undefined) state.urgent.push(incoming)
-  else {
-    state.arrived.push(incoming)
-    state.arrivedBytes += incoming.data.length
+/** Checked on arrival. @returns the reason for a refusal; undefined to continue */
+export function excess(state: State, incoming: Incoming): Fault | undefined {
+  const { subject, about, reply, data, startedMs: nowMs } = incoming
+  const { waiting, args } = state
+  if (args.limits.isAny) {
+    const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
+    const why = args.limits.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
+    if (why !== undefined) return why
   }
+  if (about === undefined) return state.admitted.length < requestsMax ? undefined : shed(state, doorIsFull)
+  if (findsRoom(state, incoming)) return undefined
+  const caller = callerOf(state, incoming, nowMs)
+  const isReserveOpen = caller.size < reserve.requests * reserve.share && caller.bytes < reserve.bytes * reserve.share
+  if (arrivedAt(state) + state.pending.size >= requestsMax + (isReserveOpen ? reserve.requests : 0))
+    return shed(state, doorIsFull)
+  if (waiting.bytes >= waitingBytesMax + (isReserveOpen ? reserve.bytes : 0)) return shed(state, overloaded)
+  const isFull = waiting.size >= state.intake.limit && waiting.isLong(caller) && admissionOf(state, caller).refusesMore(nowMs)
+  return isFull ? shed(state, overloaded) : undefined
+}
+
+/** The usual case: nothing waits, and the request takes one place that is free. Its caller does not matter then. */
+function findsRoom(state: State, { about, data }: Incoming): boolean {
+  const { admitted, waiting, intake, pending } = state
+  if (waiting.size > 0 || admitted.length >= listMax || admitted.length + pending.size >= requestsMax) return false
+  const takesOnePlace = about!.operation !== 'batch' && about!.operation !== 'jobs' && placesOf(data.length) === 1
+  return takesOnePlace && admitted.length + inFlightOf(state) < intake.limit
+}
+
+/** @param incoming has passed `excess`, which looks up the caller of each request that has to wait */
+export function enqueue(state: State, incoming: Incoming, context: DoorContext): void {
+  if (incoming.caller === undefined) state.admitted.push(incoming)
+  else state.waiting.add(incoming.caller, incoming, incoming.data.length)
   wake(state, context)
 }
 
 /** Has the door look at its queue, after the messages that are in its mailbox. */
 export function wake(state: State, context: DoorContext): void {
-  if (state.isWoken || state.arrived.length + state.urgent.length === 0) return
+  if (state.isWoken || arrivedAt(state) === 0) return
   state.isWoken = true
   context.send(context.self, { kind: 'asked' })
 }
 
-/** Starts the oldest requests while there is room, and refuses those that have waited too long. */
+/** Starts requests in the order of their callers' turns while there is room, and refuses those that have waited too long. */
 export function serveArrived(state: State, context: DoorContext): void {
+  const { admitted, waiting } = state
   state.isWoken = false
-  for (const incoming of state.urgent.splice(0)) if (!takePull(state, incoming, context)) serve(state, incoming, context)
+  let started = admitted.length
+  for (const incoming of admitted.splice(0))
+    if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
   const nowMs = context.recently()
-  let taken = 0
-  let started = 0
-  for (; taken < state.arrived.length && started < listMax; taken++) {
-    const incoming = state.arrived[taken]!
-    if (!mayWait(state, incoming, nowMs)) refuse(state, incoming, shed(state, overloaded), context)
-    else if (inFlightOf(state) >= state.intake.limitAt(nowMs, incoming.startedMs)) break
-    else {
-      started++
-      if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)
-      else if (incoming.about?.operation === 'jobs') serveJobs(state, incoming, context)
-      else serve(state, incoming, context)
-    }
-    state.arrivedBytes -= incoming.data.length
+  for (let caller = waiting.next(); caller !== undefined && started < listMax; caller = waiting.next()) {
+    if (refuseFirst(state, caller, nowMs, context)) continue
+    if (inFlightOf(state) >= state.intake.limitAt(nowMs, Math.min(state.oldestMs, caller.first!.item.startedMs))) break
+    const incoming = waiting.take(caller)
+    waiting.charge(caller, loadOf({ requests: 1, bytes: incoming.data.length, errors: 0 }))
+    started++
+    if (incoming.about!.operation === 'batch') serveBatch(state, incoming, context)
+    else if (incoming.about!.operation === 'jobs') serveJobs(state, incoming, context)
+    else serve(state, incoming, context)
   }
-  state.arrived.splice(0, taken)
+  if (waiting.size === 0) state.oldestMs = Number.POSITIVE_INFINITY
   state.turn++
-  if (started === listMax) wake(state, context)
+  if (started >= listMax) wake(state, context)
 }
 
-function mayWait({ admission, args }: State, { about, headers, startedMs }: Incoming, nowMs: number): boolean {
+/** Called at each tick, since a heavy caller's requests must not wait for its turn only to be refused. */
+export function refuseOverdue(state: State, context: DoorContext): void {
+  const nowMs = context.now()
+  state.oldestMs = Number.POSITIVE_INFINITY
+  for (const caller of state.waiting.callers()) {
+    while (caller.size > 0 && refuseFirst(state, caller, nowMs, context));
+    state.oldestMs = Math.min(state.oldestMs, caller.first?.item.startedMs ?? Number.POSITIVE_INFINITY)
+  }
+}
+
+/** Refuses a caller's oldest request if it has waited too long. @returns whether it has */
+function refuseFirst(state: State, caller: CallerQueue<Incoming>, nowMs: number, context: DoorContext): boolean {
+  if (mayWait(state, caller, nowMs)) return false
+  refuse(state, state.waiting.take(caller), shed(state, overloaded), context)
+  return true
+}
+
+function mayWait(state: State, caller: CallerQueue<Incoming>, nowMs: number): boolean {
+  const { about, headers, startedMs } = caller.first!.item
+  const admission = admissionOf(state, caller)
   const waitedMs = nowMs - startedMs
   // The request's own timeout matters only in a long burst.
-  const readsHeaders = headers !== undefined && waitedMs >= limits.admissionTargetMs && !admission.isAlert(nowMs)
-  const given = readsHeaders ? givenBy(headers, about!.operation) : undefined
-  const timeoutMs = (given === undefined || isFault(given) ? 0 : given.options.timeoutMs) || args.requestTimeoutMs
-  return admission.takes(waitedMs, nowMs, timeoutMs - waitedMs)
+  if (waitedMs < limits.admissionTargetMs || admission.isAlert(nowMs)) return admission.takes(waitedMs, nowMs)
+  const given = headers === undefined ? undefined : givenBy(headers, about!.operation)
+  const timeoutMs = (given === undefined || isFault(given) ? 0 : given.options.timeoutMs) || state.args.requestTimeoutMs
+  const leftMs = timeoutMs - waitedMs
+  // A burst may wait for half of its timeout. The time in which other callers passed it is added, up to another quarter.
+  const passedMs = waitedMs * state.waiting.passedShare(caller)
+  return admission.takes(waitedMs, nowMs, leftMs + 2 * Math.min(passedMs, leftMs))
+}
+
+function admissionOf(state: State, caller: CallerQueue<Incoming>): Admission {
+  return state.callers.isQuiet(caller) ? state.quietAdmission : state.admission
 }
 
 function shed(state: State, why: Fault): Fault {

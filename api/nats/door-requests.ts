@@ -3,15 +3,23 @@ import type { KeyUse } from '../../model/access/access.ts'
 import { requestIdOf } from '../../actors/coordinator/tracing/request-id.ts'
 import { type Ref, type ThreadAddress, type UndeliveredReason } from '../../bus/bus.ts'
 import { connectionInbox, subscribedInbox } from '../../bus/subjects/subject.ts'
-import { nameInInbox, userAt } from '../../bus/subjects/user-subject.ts'
+import { assert } from '../../model/assertion.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
-import { pauseMsAfter, type RetryCause, causeOfRefusal, causeOfUndelivered } from '../requests/retry-policy.ts'
+import { placesOf } from '../../model/load/intake-limit.ts'
+import {
+  causeOfRefusal,
+  causeOfUndelivered,
+  overloadedByOthers,
+  pauseMsAfter,
+  type RetryCause
+} from '../requests/retry-policy.ts'
 import { type CoordinatorHandle, isConditional } from '../requests/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
+import { callerOf, chargeMore } from './door-callers.ts'
 import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
 import { type KvRequest, kvRequestOf, type Lateness } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
@@ -29,8 +37,8 @@ const tickMs = 50
 const graceMs = 200
 
 /** The requests that count against the door's intake. */
-export function inFlightOf({ pending, stuck, jobSteps }: State): number {
-  return pending.size - stuck + jobSteps.size
+export function inFlightOf({ places, jobSteps }: State): number {
+  return places + jobSteps.size
 }
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {
@@ -65,10 +73,11 @@ export function begin(
     correlation: 0,
     coordinator: undefined,
     retries: 0,
+    places: request.action.kind === 'put' ? placesOf(request.action.value.length) : 1,
     isStuck: false,
     attemptMs: 0,
     sentMs: context.recently(),
-    ahead: state.pending.size,
+    ahead: Math.max(state.pending.size, state.places),
     request,
     incoming,
     deadlineMs,
@@ -76,6 +85,7 @@ export function begin(
     read,
     take
   }
+  state.places += pending.places
   attempt(state, pending, coordinator, leftMs, context)
   return undefined
 }
@@ -147,7 +157,7 @@ function waitFor(pending: Pending, coordinator: CoordinatorHandle | undefined): 
 function forget(state: State, pending: Pending): void {
   waitFor(pending, undefined)
   state.pending.delete(pending.correlation)
-  if (pending.isStuck) state.stuck--
+  if (!pending.isStuck) state.places -= pending.places
 }
 
 /** The members are listed, since a spread takes several times as long. */
@@ -178,20 +188,32 @@ export function missed(state: State, pending: Pending, reason: UndeliveredReason
 
 /** An attempt had no effect. @param why the reply if there is no further attempt */
 function retry(state: State, pending: Pending, cause: RetryCause | undefined, why: Fault, context: DoorContext): void {
-  // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
-  // But steps of requests for jobs are few, and giving one up would waste the steps before it.
-  const persists = why.code === 'overloaded' && pending.incoming.about?.operation === 'jobs'
-  if (cause === undefined || (cause.retryAfterMs !== undefined && !persists)) return end(state, pending, why, context)
-  if (cause.code === 'overloaded' && !persists && !state.retries.take()) {
-    state.withheld.add()
-    return end(state, pending, why, context)
-  }
+  if (cause === undefined) return end(state, pending, why, context)
   const nowMs = context.now()
-  if (cause.isOfHost === true) pending.coordinator?.penalise(nowMs)
-  const pauseMs = pauseMsAfter(cause, pending.retries++, pending.deadlineMs - nowMs, context.random())
+  const terms = cause.code === 'overloaded' ? termsInOverload(state, pending, cause, why, nowMs) : cause
+  if (terms === undefined) return end(state, pending, why, context)
+  if (terms.isOfHost === true) pending.coordinator?.penalise(nowMs)
+  const pauseMs = pauseMsAfter(terms, pending.retries++, pending.deadlineMs - nowMs, context.random())
   if (pauseMs === undefined) end(state, pending, why, context)
   else if (pauseMs === 0) resume(state, pending.correlation, context, pending.coordinator)
   else pause(pending, pauseMs, context)
+}
+
+/** A coordinator has refused a request for overload or a rate limit. @returns undefined if the caller gets that refusal */
+function termsInOverload(state: State, pending: Pending, cause: RetryCause, why: Fault, nowMs: number): RetryCause | undefined {
+  const { incoming, deadlineMs } = pending
+  if (why.code === 'overloaded') {
+    // Steps of requests for jobs are few, and giving one up would waste the steps before it.
+    if (incoming.about?.operation === 'jobs') return cause
+    // A coordinator cannot tell callers apart. The request keeps its place meanwhile, so its retry replaces a busier caller's request.
+    const isQuiet = state.callers.isQuiet(callerOf(state, incoming, nowMs)) && !state.quietAdmission.isAlert(nowMs)
+    if (isQuiet && nowMs - incoming.startedMs < deadlineMs - nowMs) return overloadedByOthers
+  }
+  // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
+  if (cause.retryAfterMs !== undefined) return undefined
+  if (state.retries.take()) return cause
+  state.withheld.add()
+  return undefined
 }
 
 function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
@@ -220,7 +242,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   }
   const nowMs = context.recently()
   pending.coordinator.took(nowMs - pending.attemptMs, nowMs)
-  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs)
+  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs, pending.places)
   state.retries.succeeded()
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
@@ -295,7 +317,10 @@ function outcomeOf({ request: { action } }: Pending, why: Fault | undefined): Do
 
 export function succeed(state: State, incoming: Incoming, reply: KvReply, context: DoorContext): void {
   endpointOf(state, incoming).count(context.recently() - incoming.startedMs, '')
-  if (reply.payload.length > 0) clientOf(state, incoming.reply).bytes += reply.payload.length
+  if (reply.payload.length > 0) {
+    clientOf(state, incoming.reply).bytes += reply.payload.length
+    chargeMore(state, incoming, 0, reply.payload.length, context.recently())
+  }
   publish(state, incoming.reply, reply, context)
 }
 
@@ -310,12 +335,6 @@ export function clientOf({ args }: State, reply: string): LoadCount {
   return args.clients.countOf(connectionInbox(reply))
 }
 
-/** The user whose limits apply: the one in the subject, or in the name of the inbox. */
-export function userBehind({ args }: State, subject: string, reply: string): string | undefined {
-  const user = userAt(subject, args.cluster.length + '.kv.'.length) ?? nameInInbox(reply)
-  return args.accessOf?.(user) === undefined ? undefined : user
-}
-
 /** Finds requests that are stuck, and handles deadlines that a coordinator missed: it has crashed, or its reply was lost. */
 export function tick(state: State, context: DoorContext): void {
   const latestMs = context.now() - graceMs
@@ -324,7 +343,7 @@ export function tick(state: State, context: DoorContext): void {
     const { coordinator } = pending
     if (!pending.isStuck && pending.sentMs <= stuckBeforeMs) {
       pending.isStuck = true
-      state.stuck++
+      state.places -= pending.places
     }
     if (pending.deadlineMs > latestMs || coordinator === undefined) continue
     coordinator.penalise(context.now())
@@ -333,6 +352,7 @@ export function tick(state: State, context: DoorContext): void {
     end(state, pending, fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined), context)
   }
   state.isTicking = state.pending.size > 0
+  assert(state.isTicking || state.places === 0, 'only pending requests hold places')
   if (state.isTicking) context.after(tickMs, { kind: 'tick' })
 }
 

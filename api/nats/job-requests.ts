@@ -7,6 +7,7 @@ import { idSource } from '../jobs/job-records.ts'
 import { type JobServicePorts, serveJobRequest } from '../jobs/job-service.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
+import { chargeMore } from './door-callers.ts'
 import { begin, nextCorrelation, refuse, silenceRefusal, succeed, userRefusal } from './door-requests.ts'
 import { header, textReply } from './kv-reply.ts'
 import { type Given, givenBy, type KvAction, nothingGiven, unusedHeaderFault } from './kv-request.ts'
@@ -74,6 +75,7 @@ function portsOf(state: State, incoming: Incoming, given: Given, context: DoorCo
         reply.kind === 'refused' ? reject(errorOf(reply.fault)) : resolve(reply as Reply)
       addStep(state, context, () => {
         const request = { action, options, timeoutMs, lateness, shows: 0, session: undefined, traceparent, tracestate }
+        chargeMore(state, incoming, 1, 0, context.recently())
         const why = begin(state, request, { ...incoming, startedMs: context.now() }, context, take)
         if (why !== undefined) reject(errorOf(why))
       })

@@ -8,6 +8,8 @@ import { kvOperations, kvOperationWildcard, queueGroup } from '../../bus/subject
 import type { Access } from '../../model/access/access.ts'
 import { Admission, admissionTerms } from '../../model/load/admission.ts'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
+import { Callers } from '../../model/load/callers.ts'
+import { CallerQueue, FairQueue } from '../../model/load/fair-queue.ts'
 import { IntakeLimit } from '../../model/load/intake-limit.ts'
 import { RetryBudget } from '../../model/load/retry-budget.ts'
 import { limits } from '../../model/limits.ts'
@@ -82,7 +84,8 @@ export interface Pending {
   /** When the door let it in, and how many were in flight then. */
   readonly sentMs: number
   readonly ahead: number
-  /** See `IntakeLimit.stuckMs`. */
+  /** As how many requests it counts against the intake, unless it is stuck: see `IntakeLimit.stuckMs`. */
+  readonly places: number
   isStuck: boolean
   readonly request: KvRequest
   readonly incoming: Incoming
@@ -113,11 +116,12 @@ export interface State {
   readonly unixTimes: UnixTimeWarnings
   /** Undefined until the first request for jobs. */
   newJobId: (() => string) | undefined
-  /** Admits requests by how long they have waited at the door. */
+  /** Admit requests by how long they have waited at the door. Quiet callers are refused only if their own requests pile up. */
   readonly admission: Admission
+  readonly quietAdmission: Admission
   readonly intake: IntakeLimit
-  /** Number of pending requests that are stuck. */
-  stuck: number
+  /** The `places` of all pending requests that are not stuck. */
+  places: number
   /** For requests that a full coordinator has refused. */
   readonly retries: RetryBudget
   readonly withheld: Counter
@@ -129,11 +133,13 @@ export interface State {
   routes: Routes | undefined
   table: BucketTable
   ringBytes: Uint8Array | undefined
-  /** Requests for keys that wait for room, and the size of their payloads. */
-  readonly arrived: Incoming[]
-  arrivedBytes: number
-  /** Other requests, which need no room. Consumers of changes add little load, and would fall behind. */
-  readonly urgent: Incoming[]
+  readonly callers: Callers<CallerQueue<Incoming>>
+  /** Requests for keys that wait for room. */
+  readonly waiting: FairQueue<Incoming>
+  /** When the oldest of them arrived, as of the last tick; Infinity if none waited then. */
+  oldestMs: number
+  /** Requests that found room, or need none: consumers of changes add little load, and would fall behind. */
+  readonly admitted: Incoming[]
   /** Whether `asked` is in the mailbox. */
   isWoken: boolean
   correlation: number
@@ -174,8 +180,9 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     unixTimes: new UnixTimeWarnings(),
     newJobId: undefined,
     admission: new Admission({ ...admissionTerms, alertMs }),
+    quietAdmission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),
-    stuck: 0,
+    places: 0,
     retries: new RetryBudget(limits.repeatsPerSuccess, limits.repeatsSavedMax),
     withheld: withheldRepeats(context.metrics),
     shed: context.metrics.counter('requests_refused_total', 'Requests that were refused, by code', { code: 'overloaded' }),
@@ -184,9 +191,10 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     routes: undefined,
     table: {},
     ringBytes: undefined,
-    arrived: [],
-    arrivedBytes: 0,
-    urgent: [],
+    callers: new Callers(() => new CallerQueue()),
+    waiting: new FairQueue(),
+    oldestMs: Number.POSITIVE_INFINITY,
+    admitted: [],
     isWoken: false,
     correlation: 0,
     isTicking: false,

@@ -9,7 +9,7 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import { headersOf } from './connection.ts'
 import { pullMissed, pullReplied } from './change-requests.ts'
-import { enqueue, excess, requestsMax, serveArrived, wake } from './door-queue.ts'
+import { arrivedAt, enqueue, excess, refuseOverdue, requestsMax, serveArrived, wake } from './door-queue.ts'
 import { clientOf, lost, missed, publish, resume, refuse, replied, tick } from './door-requests.ts'
 import { Routes } from '../requests/routes.ts'
 import { runJobStep } from './job-requests.ts'
@@ -36,7 +36,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
     context.metrics.observe(
       'nats_requests_in_flight',
       'Requests of NATS clients in flight',
-      () => state.pending.size + state.arrived.length
+      () => state.pending.size + arrivedAt(state)
     )
     renew(state, context)
     return state
@@ -81,6 +81,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         return
       case 'tick':
         tick(state, context)
+        refuseOverdue(state, context)
         return wake(state, context)
       case 'renew':
         // In case the mailbox was full when they arrived.
@@ -100,7 +101,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   // Only called while the door drains: first it stops receiving requests, then it completes those in flight.
   idle(state) {
     if (state.leaving === 'no') leave(state)
-    return state.leaving === 'done' && state.pending.size === 0 && state.arrived.length === 0 && state.jobRequests === 0
+    return state.leaving === 'done' && state.pending.size === 0 && arrivedAt(state) === 0 && state.jobRequests === 0
   },
 
   stop(state) {
@@ -110,7 +111,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
 
   summary: state => ({
     pending: state.pending.size,
-    queued: state.arrived.length,
+    queued: arrivedAt(state),
     limit: Math.round(state.intake.limit),
     epoch: state.routes?.view.epoch ?? null
   })
@@ -136,7 +137,16 @@ function subscribe(state: State, context: DoorContext): void {
     const about = parseKvSubject(cluster, subject)
     const startedMs = context.now()
     const heldMs = heldMsOf(silences, message, absent, startedMs)
-    const incoming = { subject, about, headers: isMalformed ? undefined : sent, data, reply, startedMs, heldMs }
+    const incoming = {
+      subject,
+      about,
+      headers: isMalformed ? undefined : sent,
+      data,
+      reply,
+      startedMs,
+      heldMs,
+      caller: undefined
+    }
     clientOf(state, reply).add(1, data.length)
     state.entered.add()
     const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)

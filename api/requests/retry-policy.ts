@@ -30,6 +30,8 @@ export interface RetryCause {
 }
 
 const overloaded: RetryCause = { code: 'overloaded', retriesMax: refusalsMax }
+/** For a quiet caller at a NATS door. Its few retries add little load, so they need not wait for the overload to end. */
+export const overloadedByOthers: RetryCause = { code: 'overloaded', retriesMax: 2 * retriesMax, isUrgent: true }
 const otherRing: RetryCause = { code: 'unavailable', retriesMax: refusalsMax, isUrgent: true }
 export const heldUp: RetryCause = { code: 'unavailable', retriesMax, isUrgent: true }
 export const hostFailed: RetryCause = { code: 'unavailable', retriesMax, isOfHost: true, isUrgent: true }

@@ -9,6 +9,13 @@ const stuckFactor = 4
 const silentMs = 500
 /** Weight of one request in the running averages. */
 const weight = 1 / 128
+/** Higher: other requests wait longer behind large values. Lower: a burst of large values takes more round trips at first. */
+const bytesPerPlace = 16 * 1024
+
+/** As how many requests a value of this size counts against the limit. */
+export function placesOf(bytes: number): number {
+  return 1 + Math.floor(bytes / bytesPerPlace)
+}
 
 /**
  * How many requests a door lets into the cluster at once: as many as are answered in one period. More would only wait at the
@@ -40,12 +47,13 @@ export class IntakeLimit {
     return overMs <= 0 ? this.limit : this.limit * 4 ** (overMs / intakePeriodMs)
   }
 
-  /** @param ahead number of requests that were in flight when this one began */
-  answered(tookMs: number, ahead: number, nowMs: number): void {
-    this.#answers++
+  /** @param ahead number of requests that were in flight when this one began @param places see `placesOf` */
+  answered(tookMs: number, ahead: number, nowMs: number, places = 1): void {
+    const share = weight * places
+    this.#answers += places
     this.#answeredMs = nowMs
-    this.#usualMs += (tookMs - this.#usualMs) * weight
-    if (ahead < intakeRequestsMin && this.limit === intakeRequestsMin) this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * weight
+    this.#usualMs += (tookMs - this.#usualMs) * share
+    if (ahead < intakeRequestsMin && this.limit === intakeRequestsMin) this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * share
     this.#uncrowdedMs = Math.min(this.#uncrowdedMs, this.#usualMs)
     const periodMs = Math.max(intakePeriodMs, slowdownMax * this.#uncrowdedMs)
     const passedMs = nowMs - this.#periodStartMs

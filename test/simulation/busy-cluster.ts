@@ -5,6 +5,7 @@ import { storeResources, type ThreadResources } from '../../actors/vnode/shared/
 import type { DoorConnection } from '../../api/nats/connection.ts'
 import { natsDoorSpec } from '../../api/nats/nats-door.ts'
 import { addressOf, type Envelope, hostOf, refTo } from '../../bus/bus.ts'
+import { fullAccess } from '../../model/access/access.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
@@ -29,8 +30,20 @@ export interface Sent {
   outcome: string
 }
 
+/** What a client sends. */
+export interface Offer {
+  readonly perSecond: number
+  readonly forMs: number
+  /** Each request is one of these, at random. Default: `get` and `set`. */
+  readonly operations?: readonly string[]
+  /** The inbox of each request, without its last token. */
+  inboxOf?(id: number): string
+  /** The payload of all but gets. */
+  readonly payload?: Buffer
+}
+
 const costs: Costs = { arrival: 0.004, answer: 0.004, read: 0.15, write: 0.3 }
-const terms = { pairBytesMax: 10_240, requestTimeoutMs: 2_000 }
+const terms = { pairBytesMax: limits.pairBytesCeiling, requestTimeoutMs: 2_000 }
 const settings = {
   defaults: bucketDefaults,
   hedgeMs: 50,
@@ -99,7 +112,8 @@ class BusyHost {
       requestPrefix: 'c',
       version: '0',
       limits: limitsOf(undefined),
-      clients: new LoadCounts(8)
+      clients: new LoadCounts(8),
+      accessOf: (user: string) => (user === 'alice' ? fullAccess : undefined)
     }
     this.system.start(dataTree(natsDoorSpec({ ...door, ...terms })))
   }
@@ -145,19 +159,24 @@ export class BusyCluster {
   }
 
   /** Sends requests at a fixed rate to the hosts that are not frozen, without waiting for replies. */
-  offer(perSecond: number, forMs: number, operations: readonly string[] = ['get', 'set']): Sent[] {
+  offer(perSecond: number, forMs: number, operations = ['get', 'set']): Sent[] {
+    const sent = this.plan({ perSecond, forMs, operations })
+    this.run(forMs)
+    return sent
+  }
+
+  /** As `offer`, but no time passes, so that several clients can send at once. */
+  plan({ perSecond, forMs, operations = ['get', 'set'], inboxOf = () => '_INBOX.a', payload = Buffer.from('1') }: Offer): Sent[] {
     const first = this.sent.length
     const doors = this.hosts.filter(({ isFrozen }) => !isFrozen)
     for (let sentMs = this.#nowMs; sentMs < this.#nowMs + forMs; sentMs += 1_000 / perSecond) {
       const id = this.sent.push({ sentMs, tookMs: Number.POSITIVE_INFINITY, outcome: '' }) - 1
       const operation = operations[Math.floor(this.#random.next() * operations.length)]
-      const subject = `c.kv.${operation}.b.k${operation === 'create' ? `-${id}` : Math.floor(this.#random.next() * 20_000)}`
-      doors[id % doors.length]!.ask(
-        { subject, reply: `_INBOX.a.${id}`, data: Buffer.from(operation === 'get' ? '' : '1') },
-        sentMs
-      )
+      const key = operation === 'create' ? `-${id}` : Math.floor(this.#random.next() * 20_000)
+      const subject = operation === 'batch' ? 'c.kv.batch.b' : `c.kv.${operation}.b.k${key}`
+      const data = operation === 'get' ? Buffer.alloc(0) : payload
+      doors[id % doors.length]!.ask({ subject, reply: `${inboxOf(id)}.${id}`, data }, sentMs)
     }
-    this.run(forMs)
     return this.sent.slice(first)
   }
 

@@ -36,6 +36,9 @@ export interface Costs {
 /** Half of the keys. */
 export const isOnDisk = (key: Key): boolean => /[0-4]$/.test(key)
 
+/** A larger record costs as much as several writes. */
+const bytesPerWrite = 8_192
+
 export class CostlyStore extends MemoryStore {
   readonly #spend: (what: keyof Costs) => void
   readonly #cached = new Set<Key>()
@@ -60,7 +63,7 @@ export class CostlyStore extends MemoryStore {
   }
 
   override write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {
-    this.#spend('write')
+    for (let bytes = 0; bytes <= record.length; bytes += bytesPerWrite) this.#spend('write')
     return super.write(partition, key, record, durability, completion)
   }
 }
