@@ -70,6 +70,12 @@ export function isStoppable({ version }: Pick<NatsBinary, 'version'>): boolean {
   return patch < (soundPatches[`${major}.${minor}`] ?? Number.POSITIVE_INFINITY)
 }
 
+/** Whether the server knows `no_fast_producer_stall`, which came with 2.10.26. Older ones refuse a file that has it. */
+export function canSpareSenders(version: string): boolean {
+  const [major, minor, patch] = version.split('.').map(Number) as [number, number, number]
+  return major === 2 ? minor > 10 || (minor === 10 && patch >= 26) : major > 2
+}
+
 export function isExecutable(path: string): boolean {
   try {
     accessSync(path, constants.X_OK)

@@ -2,6 +2,7 @@ import type { User } from '../../model/access/user-table.ts'
 import { certificateLogin } from '../../model/access/user-token.ts'
 import { patience } from '../../model/patience.ts'
 import { isToken } from '../bus.ts'
+import { canSpareSenders } from './nats-binary.ts'
 import { gatewayNameOf, gatewayText, type NatsGateway } from './nats-gateway.ts'
 import { hostPort, type ServerTlsFiles } from '../nats/nats-tls.ts'
 import { applicationPermissions, requestMappings } from '../subjects/subject.ts'
@@ -30,6 +31,8 @@ export interface NatsUser extends User {
 }
 
 export interface NatsConfig {
+  /** Of the nats-server, such as '2.9.10'. */
+  readonly version: string
   /** Unique in the cluster. */
   readonly serverName: string
   /** Also the first token of every subject. */
@@ -96,7 +99,8 @@ const patientWriteSeconds = 10
  * The configuration of a host's nats-server. It uses accounts only: with `authorization {}` beside a system account, servers
  * before 2.10.2 admit clients without credentials (CVE-2023-47090). JetStream is off, since no durable data depends on it. The
  * monitor does not check credentials, so it is off if applications need them. The cache of subjects is off, since
- * nearly every request and reply has a new one.
+ * nearly every request and reply has a new one. Messages for a client that has stopped reading are dropped, since the server
+ * would otherwise stall their sender, which is a door that serves all other clients too.
  * @throws {RangeError} if a value cannot be written safely
  */
 export function natsConfigText(config: NatsConfig): string {
@@ -121,7 +125,7 @@ disable_sublist_cache: true
 ping_interval: "5s"
 ping_max: 2
 write_deadline: "${config.tls === undefined && config.gateway === undefined ? writeSeconds : patientWriteSeconds}s"
-lame_duck_grace_period: "${lameDuckGrace}"
+${canSpareSenders(config.version) ? 'no_fast_producer_stall: true\n' : ''}lame_duck_grace_period: "${lameDuckGrace}"
 accounts {
   INTERNAL: { users: [ ${userEntry(config.internal)} ] }
   ${applicationAccount}: {

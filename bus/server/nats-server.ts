@@ -292,6 +292,7 @@ export class NatsServer {
     await mkdir(directory, { recursive: true, mode: 0o700 })
     await chmod(directory, 0o700)
     const config: NatsConfig = {
+      version: this.version,
       serverName: name,
       cluster,
       bindHost: this.#bindHost,

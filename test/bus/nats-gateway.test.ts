@@ -3,6 +3,7 @@ import { natsConfigText } from '../../bus/server/nats-config.ts'
 
 const credentials = (user: string) => ({ user, password: 'secret' })
 const base = {
+  version: '2.9.10',
   serverName: 'a',
   cluster: 'carillon',
   bindHost: '0.0.0.0',
@@ -54,4 +55,12 @@ t.test('nats configuration: TLS or a gateway → a write to a narrow link gets t
     more => /write_deadline: "(.*)"/.exec(natsConfigText({ ...base, ...more }))?.[1]
   )
   t.same(deadlines, ['2s', '10s', '10s'])
+})
+
+t.test('nats configuration: only servers that know the setting are told not to stall senders', async t => {
+  const versions = ['2.9.25', '2.10.25', '2.10.26', '2.11.0', '2.15.1', '3.0.0']
+  t.strictSame(
+    versions.filter(version => natsConfigText({ ...base, version }).includes('\nno_fast_producer_stall: true\n')),
+    versions.slice(2)
+  )
 })

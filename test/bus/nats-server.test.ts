@@ -10,7 +10,7 @@ import { connect, type NatsConnection } from 'nats'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
-import { findNatsServer } from '../../bus/server/nats-binary.ts'
+import { canSpareSenders, findNatsServer } from '../../bus/server/nats-binary.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { type NatsExit, NatsServer } from '../../bus/server/nats-server.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
@@ -47,6 +47,27 @@ t.test('nats-server: started → ready on free ports, its files private; stopped
   t.equal(server.pid, undefined)
   for (const port of Object.values(server.ports)) t.notOk(await listens(port))
   await server.stop()
+})
+
+t.test('nats-server: a client stops reading, and is sent 60 MB → the sender is never stalled', async t => {
+  const server = await natsServerFor(t)
+  if (!canSpareSenders(server.version)) {
+    t.pass(`nats-server ${server.version} lacks the setting, and has started without it`)
+    return
+  }
+  const stuck = createConnection(server.ports.client, '127.0.0.1').on('error', () => {})
+  t.teardown(() => stuck.destroy())
+  let received = ''
+  stuck.on('data', chunk => (received += String(chunk)))
+  stuck.write('CONNECT {"verbose":false}\r\nSUB _INBOX.stuck 1\r\nPING\r\n')
+  await until('the subscription', async () => received.includes('PONG'))
+  stuck.pause()
+  const door = await connect({ servers: server.url, user: server.door.user, pass: server.door.password })
+  for (let at = 0; at < 600; at++) door.publish('_INBOX.stuck', Buffer.alloc(100_000))
+  await door.flush()
+  await door.close()
+  const figures = (await (await fetch(`http://127.0.0.1:${server.ports.monitor}/varz`)).json()) as { stalled_clients?: number }
+  t.equal(figures.stalled_clients ?? 0, 0)
 })
 
 t.test('nats-server: a token with any printable characters → logs in; a different token → refused', async t => {
