@@ -189,8 +189,10 @@ export class Attempts {
   /** @param request a request to the store, or to the actor in its `to` */
   begin(request: Request, nowMs: number): void {
     this.inFlight.set(request.correlation, request)
-    if (request.window === undefined || request.window.add(request)) this.#start(request, nowMs)
-    else this.#enter(request, 'queued', request.deadlineMs)
+    if (request.window === undefined || request.window.add(request, nowMs)) return this.#start(request, nowMs)
+    this.#enter(request, 'queued', request.deadlineMs)
+    // The window has to learn when this turn ends.
+    this.flushSoon()
   }
 
   /** The request's signal has aborted. If it is at a host, it is left to complete. */
@@ -326,8 +328,8 @@ export class Attempts {
   #due(request: Request): void {
     if (request.state === 'ended') return
     const nowMs = this.#clock.now()
-    if (request.state === 'queued') return this.#foundNoRoom(request)
-    if (request.state === 'backing-off') return this.#requeue(request)
+    if (request.state === 'queued') return this.#foundNoRoom(request, nowMs)
+    if (request.state === 'backing-off') return this.#requeue(request, nowMs)
     if (request.deadlineMs <= nowMs) {
       request.coordinator?.penalise(nowMs)
       this.figures.timeouts += 1
@@ -355,17 +357,17 @@ export class Attempts {
 
   /** Places are handed on at the end of the turn, so that no request starts in the middle of another's transition. */
   #admitSoon(): void {
-    if (this.reads.next !== undefined || this.writes.next !== undefined) this.flushSoon()
+    if (this.reads.canAdmit || this.writes.canAdmit) this.flushSoon()
   }
 
   /** @returns false if that has to wait: the program was blocked, and `#resumed` is about to give the time back */
   #admit(window: RequestWindow<Request>): boolean {
-    if (window.next === undefined) return true
+    if (!window.canAdmit) return true
     const nowMs = this.#clock.now()
     if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
-    for (let request: Request | undefined = window.next; request !== undefined; request = window.next) {
-      window.admit(request)
-      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request)
+    while (window.canAdmit) {
+      const request = window.admitNext(nowMs)
+      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request, nowMs)
       else this.#start(request, nowMs)
     }
     return true
@@ -386,8 +388,8 @@ export class Attempts {
     this.#enter(request, 'backing-off', dueMs)
   }
 
-  #requeue(request: Request): void {
-    request.window!.requeue(request)
+  #requeue(request: Request, nowMs: number): void {
+    request.window!.requeue(request, nowMs)
     this.#enter(request, 'queued', request.deadlineMs)
     this.#admitSoon()
   }
@@ -398,7 +400,8 @@ export class Attempts {
     this.#admitSoon()
   }
 
-  #foundNoRoom(request: Request): void {
+  #foundNoRoom(request: Request, nowMs: number): void {
+    request.window!.waiting.foundNoRoom(nowMs)
     this.figures.refused += 1
     if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.
@@ -599,7 +602,7 @@ export class Attempts {
   #succeed(request: Request, reply: Got | Written, nowMs: number): void {
     this.#budget.succeeded()
     // A wait for the connection says nothing about the hosts.
-    request.window?.answered(Math.min(request.tookMs(nowMs), nowMs - request.sentMs))
+    request.window?.answered(Math.min(request.tookMs(nowMs), nowMs - request.sentMs), nowMs)
     this.#answer(request, reply)
   }
 
@@ -664,6 +667,8 @@ export class Attempts {
 
   readonly #endTurn = (): void => {
     this.turns++
+    this.reads.waiting.endTurn()
+    this.writes.waiting.endTurn()
     const isAdmitted = this.#admit(this.reads) && this.#admit(this.writes)
     this.#flushNow()
     this.#isFlushDue = false

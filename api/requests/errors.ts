@@ -110,7 +110,17 @@ const classes: Readonly<Record<FaultCode, new (fault: Fault) => StoreError>> = O
 /** An error of the fault's own class, or a plain `StoreError` if a later version sent an unknown code. */
 export function errorOf(fault: Fault): StoreError {
   const Known = Object.hasOwn(classes, fault.code) ? classes[fault.code] : StoreError
-  return new Known(fault)
+  return fault.code === 'overloaded' ? withoutStack(fault) : new Known(fault)
+}
+
+/** In an overload most calls may end like this, and a stack trace would be half of their cost. It rarely shows the caller anyway. */
+function withoutStack(fault: Fault): Overloaded {
+  const { stackTraceLimit } = Error
+  // This does not throw if the program has frozen `Error`.
+  Reflect.set(Error, 'stackTraceLimit', 0)
+  const error = new Overloaded(fault)
+  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+  return error
 }
 
 export function shortageError(): StoreError {

@@ -1,5 +1,6 @@
 import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
+import { type Queued, WaitingCalls } from './waiting-calls.ts'
 
 /** Places of a window at first. Higher: fuller batches. Lower: shorter queues at the hosts, in which renewals wait too. */
 const placesAtFirst = 1_024
@@ -15,15 +16,13 @@ const reserveMsMin = 100
 const answersAveraged = 32
 
 /** What a window needs of a request. The window manages the fields that can change. */
-export interface Windowed<R> {
+export interface Windowed<R> extends Queued<R> {
   readonly bytes: number
   place: 'none' | 'awaited' | 'held'
-  ahead: R | undefined
-  behind: R | undefined
 }
 
 /**
- * Limits how many of a program's requests are at the hosts; the others wait in order. A refusal for overload halves the window,
+ * Limits how many of a program's requests are at the hosts; the others wait. A refusal for overload halves the window,
  * and answers widen it again.
  * @see docs/decisions/0056-bursts.md
  */
@@ -31,31 +30,34 @@ export class RequestWindow<R extends Windowed<R>> {
   /** Requests that have not ended, with a place or without, and the bytes of their values. */
   requests = 0
   bytes = 0
+  readonly waiting = new WaitingCalls<R>()
   #places = placesAtFirst
   #held = 0
   #heldBytes = 0
-  #first: R | undefined = undefined
-  #last: R | undefined = undefined
   #halvedMs = Number.NEGATIVE_INFINITY
   #recentMs = 0
   #quickestMs = Number.POSITIVE_INFINITY
 
-  /** The request whose turn has come, if there is one. */
-  get next(): R | undefined {
-    return this.#first !== undefined && this.#hasRoom ? this.#first : undefined
+  /** Whether a request waits, and a place is free. */
+  get canAdmit(): boolean {
+    return this.waiting.size > 0 && this.#hasRoom
   }
 
   get #hasRoom(): boolean {
     return this.#held < this.#places && this.#heldBytes < placedBytesMax
   }
 
-  /** @returns whether the request has a place; if not, it waits behind all others */
-  add(request: R): boolean {
+  /** @returns whether the request has a place; if not, it waits */
+  add(request: R, nowMs: number): boolean {
     this.requests += 1
     this.bytes += request.bytes
-    if (this.#first === undefined && this.#hasRoom) this.admit(request)
-    else this.#link(request, this.#last, undefined)
-    return request.place === 'held'
+    const hasPlace = this.waiting.size === 0 && this.#hasRoom
+    if (hasPlace) this.#hold(request)
+    else {
+      request.place = 'awaited'
+      this.waiting.add(request, nowMs)
+    }
+    return hasPlace
   }
 
   remove(request: R): void {
@@ -65,17 +67,25 @@ export class RequestWindow<R extends Windowed<R>> {
     assert(this.#held <= this.requests, 'only requests that have not ended hold places')
   }
 
-  admit(request: R): void {
+  /** Gives a free place to the request whose turn has come: see `canAdmit`. */
+  admitNext(nowMs: number): R {
+    const request = this.waiting.choose(nowMs, this.#places, this.#recentMs)
     this.release(request)
+    this.#hold(request)
+    return request
+  }
+
+  #hold(request: R): void {
     request.place = 'held'
     this.#held += 1
     this.#heldBytes += request.bytes
   }
 
   /** The request needs a new place, and waits ahead of those that have not had one. */
-  requeue(request: R): void {
+  requeue(request: R, nowMs: number): void {
     this.release(request)
-    this.#link(request, undefined, this.#first)
+    request.place = 'awaited'
+    this.waiting.addRetry(request, nowMs)
   }
 
   /** The request gives up its place, or stops waiting for one. Idempotent. */
@@ -83,18 +93,16 @@ export class RequestWindow<R extends Windowed<R>> {
     if (request.place === 'held') {
       this.#held -= 1
       this.#heldBytes -= request.bytes
-    } else if (request.place === 'awaited') {
-      this.#join(request.ahead, request.behind)
-      request.ahead = request.behind = undefined
-    }
+    } else if (request.place === 'awaited') this.waiting.remove(request)
     request.place = 'none'
   }
 
   /** Beyond its first size, the window grows only while requests wait here and do not wait at the hosts. */
-  answered(tookMs: number): void {
+  answered(tookMs: number, nowMs: number): void {
+    this.waiting.answered(nowMs)
     this.#recentMs += (tookMs - this.#recentMs) / answersAveraged
     if (tookMs < this.#quickestMs) this.#quickestMs = tookMs
-    const isTooNarrow = this.#first !== undefined && tookMs < this.#quickestMs + limits.admissionTargetMs
+    const isTooNarrow = this.waiting.size > 0 && tookMs < this.#quickestMs + limits.admissionTargetMs
     if (this.#places < (isTooNarrow ? limits.clientRequestsMax : placesAtFirst)) this.#places += placesPerAnswer
     else if (this.#places > placesAtFirst) this.#places -= placesPerAnswer
   }
@@ -109,18 +117,5 @@ export class RequestWindow<R extends Windowed<R>> {
   /** The time that a request needs. With less, the hosts would work in vain, and a write would end with an unknown outcome. */
   reserveMs(timeoutMs: number): number {
     return Math.min(timeoutMs / 2, Math.max(reserveMsMin, reserveFactor * this.#recentMs))
-  }
-
-  #link(request: R, ahead: R | undefined, behind: R | undefined): void {
-    request.place = 'awaited'
-    this.#join(ahead, request)
-    this.#join(request, behind)
-  }
-
-  #join(ahead: R | undefined, behind: R | undefined): void {
-    if (ahead === undefined) this.#first = behind
-    else ahead.behind = behind
-    if (behind === undefined) this.#last = ahead
-    else behind.ahead = ahead
   }
 }

@@ -114,6 +114,7 @@ export class Request extends Waiting {
   place: Windowed<Request>['place'] = 'none'
   ahead: Request | undefined = undefined
   behind: Request | undefined = undefined
+  turn: Windowed<Request>['turn'] = undefined
   signal: AbortSignal | undefined = undefined
 
   constructor(correlation: number, message: Message, position: number, deadlineMs: number, timeoutMs: number) {

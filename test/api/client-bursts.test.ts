@@ -95,6 +95,98 @@ t.test('overload: twice the capacity for five timeouts → the hosts go on servi
   t.ok(served > 14_000, `${served} in 10 s, at 1,500 a second`)
 })
 
+/** Makes `perTurn` calls every 10 ms. @returns how long each took; undefined if it failed */
+async function paced({ cluster, core }: ReturnType<typeof busyRig>, perTurn: number, forMs: number) {
+  const { clock } = cluster
+  const calls: Promise<number | undefined>[] = []
+  for (let turn = 0; turn < forMs / 10; turn++) {
+    const startMs = clock.now()
+    for (let at = 0; at < perTurn; at++) {
+      const call = core.put(putOf(keyOfText('b', `${turn}-${at}`)), noOptions, 2_000)
+      calls.push(
+        call.then(
+          () => clock.now() - startMs,
+          () => undefined
+        )
+      )
+    }
+    await cluster.settle(pause(clock, 10))
+  }
+  return cluster.settle(Promise.all(calls))
+}
+
+for (const perTurn of [45, 90])
+  t.test(
+    `overload: ${perTurn / 30} times the capacity for 8 s → new calls pass, and those of a turn keep their order`,
+    async t => {
+      const rig = busyRig(10)
+      const tookMs = (await paced(rig, perTurn, 8_000)).slice(-300 * perTurn, -100 * perTurn).filter(ms => ms !== undefined)
+      t.ok(tookMs.length > 5_500, `${tookMs.length} in 2 s, at 3,000 a second`)
+      const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
+      t.ok(medianMs < 450, `${medianMs} ms, of which a full window takes 340`)
+      const sent = rig.cluster.requests.map(({ request }) => request)
+      const latest = new Map<string, number>()
+      const swapped = sent.filter(({ key }, index) => {
+        const [turn, at] = key.split('-') as [string, string]
+        const place = `${turn} ${rig.cluster.requests[index]!.at}`
+        const isSwapped = Number(at) < (latest.get(place) ?? 0)
+        latest.set(place, Number(at))
+        return isSwapped
+      })
+      t.equal(swapped.length, 0)
+    }
+  )
+
+t.test('burst: 1.5 times the capacity for 2.5 s, which can all be served in order → no call fails', async t => {
+  const tookMs = await paced(busyRig(10), 45, 2_500)
+  t.equal(tookMs.filter(ms => ms === undefined).length, 0)
+})
+
+for (const [count, timeoutMs, passes] of [
+  [9_000, 15_000, true],
+  [4_500, 2_000, false]
+] as const)
+  t.test(
+    `burst: ${count} calls with ${timeoutMs} ms → later calls ${passes ? 'pass' : 'cannot pass'}, and none fails`,
+    async t => {
+      const rig = busyRig(10)
+      const burst = tally(puts(rig.core, count, timeoutMs))
+      await rig.cluster.settle(pause(rig.cluster.clock, 200))
+      const tookMs = await paced(rig, 12, 1_500)
+      t.strictSame(await rig.cluster.settle(burst), { ok: count })
+      const slowestMs = Math.max(...tookMs.map(ms => ms ?? Number.POSITIVE_INFINITY))
+      t.ok(slowestMs < (passes ? 600 : 2_000), `${slowestMs} ms`)
+    }
+  )
+
+t.test('burst: it is passed by later calls → the calls on one key keep their order', async t => {
+  const { store, cluster, replica, run } = storeRig()
+  cluster.answer = (request, at, envelope) => {
+    const host = hosts.find(each => at === threadAddressOf(each, 'data-0'))!
+    if (envelope.message.kind !== 'host-check')
+      cluster.clock.after(
+        150,
+        () => (cluster.reply(host, request.replyTo, replica.answer(request, at, envelope)!), cluster.flush())
+      )
+    return undefined
+  }
+  const bucket = store.bucket('b')
+  let hasEnded = false
+  const burst = tally(times(16_000, at => bucket.put(`w${at}`, at, { timeoutMs: 15_000 }))).finally(() => (hasEnded = true))
+  await run(pause(cluster.clock, 200))
+  const reads: Promise<unknown>[] = []
+  for (let at = 0; at < 2; at++) {
+    void bucket.delete('o')
+    void bucket.put('o', at)
+    void bucket.delete('w15999', { timeoutMs: 15_000 })
+    reads.push(bucket.get('o').then(found => found?.value))
+    await run(pause(cluster.clock, 5))
+  }
+  t.strictSame([await run(Promise.all(reads)), hasEnded], [[0, 1], false])
+  t.strictSame(await run(burst), { ok: 16_000 })
+  t.equal(await run(bucket.get('w15999')), undefined)
+})
+
 t.test('overload: hosts refuse everything → a program waits and slows down; a door gives up', async t => {
   for (const waitsForRoom of [true, false]) {
     const { cluster, core } = rigOf(() => full, { waitsForRoom })
@@ -115,6 +207,13 @@ t.test('limits: requestsMax is reached → calls are refused at once, while lock
   await cluster.settle(core.ask(refTo(addressOf(threadAddressOf('a', 'data-0'), 'feeds')), { kind: 'renew' }, 50))
   await core.close()
   t.strictSame(await burst, { 'unavailable indeterminate': 1_024, 'unavailable refused': 476 })
+})
+
+t.test('overload: a call is refused → its error costs no stack trace, and other errors keep theirs', async t => {
+  const { cluster, core } = rigOf(() => undefined, { requestsMax: 1 })
+  const [timedOut, refused] = await cluster.settle(Promise.all(puts(core, 2, 100).map(rejection)))
+  t.equal(refused!.stack!.split('\n').length, 1)
+  t.match(timedOut!.stack, /\n +at /)
 })
 
 t.test('limits: large values → 8 MiB are in flight, and calls beyond 256 MiB are refused', async t => {
