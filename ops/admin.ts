@@ -11,6 +11,7 @@ import { forAnyHost, keysQueryOf, type KeysShown, type KeysWanted, pageJson } fr
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
 import { performance, realWallMs } from '../bus/real-time.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
+import { isAtLeast } from '../model/access/role.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
 import { isGone } from '../model/membership/membership.ts'
@@ -226,8 +227,10 @@ export class Admin {
     const holds = (checkup.holds ?? []).map(({ bucket, ...hold }) =>
       bucket === undefined || !knowsBucket(access, bucket) ? hold : { bucket, ...hold }
     )
+    const heaviest = checkup.heaviest_client
     return {
       ...checkup,
+      ...(heaviest !== undefined && !isAtLeast(access.role, 'operator') && { heaviest_client: { share: heaviest.share } }),
       holds,
       expiring_users: users,
       buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket))

@@ -50,6 +50,7 @@ const meanings: Readonly<Record<Code, string>> = {
   deletions_held:
     '[purges or expiry wait](troubleshooting.md#disk-space-is-not-freed), so deleted or expired values take up space',
   restarts: 'an actor has restarted several times, and once recently',
+  overloaded: 'hosts have refused requests for [overload](overload.md#what-helps) in the last minute',
   limited: 'a host has refused requests because of [rate limits](security.md)',
   user_expires:
     'the access of a [user](security.md#users-roles-and-grants) expires within 14 days, or expired within the last day',

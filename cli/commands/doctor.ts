@@ -23,6 +23,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
   newcomers     held back: no room, or a doubtful zone or dc   blocked by a host that is down
   moves         wait for room on a disk
   clients                                                      a fifth of the hosts get under half their share
+  load                                                         100 requests refused for overload in a minute
   deletions                                                    purges or expiry are held up
   versions      no common wire version                         different releases; outdated Node or nats-server
   clocks        more than 500 ms apart

@@ -13,6 +13,8 @@ export interface HostTotals {
   readonly refused: number
   /** Requests refused because a client or a bucket exceeded its own limit. */
   readonly limited: number
+  /** The part of `refused` that was due to overload. */
+  readonly overloaded: number
   readonly crashes: number
   readonly cpuSeconds: number
   /** Delays of the event loops of all threads. */
@@ -78,7 +80,8 @@ export const historyFigures = Object.freeze([
   'entered_per_second',
   'data_free_bytes',
   'disk_room_bytes',
-  'hosts_down'
+  'hosts_down',
+  'overloaded_per_second'
 ] as const)
 
 export type HistoryFigure = (typeof historyFigures)[number]
@@ -88,7 +91,8 @@ export type IntervalFigures = Readonly<Record<HistoryFigure, number>>
 /** Totals of a host that has just started. */
 export function noTotals(atMs: number): HostTotals {
   const none: Buckets = { bounds: [], counts: [] }
-  const counters = { deletes: 0, directReads: 0, entered: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
+  const refusals = { failed: 0, refused: 0, limited: 0, overloaded: 0 }
+  const counters = { deletes: 0, directReads: 0, entered: 0, crashes: 0, cpuSeconds: 0, ...refusals }
   const disk = { diskUsedBytes: 0, diskBytes: 0, diskRoomBytes: Number.NaN, dataBytes: 0, dataFreeBytes: 0 }
   const gauges = { inFlight: 0, memoryBytes: 0, hintsPending: 0, hostsDown: 0, ...disk }
   return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
@@ -109,6 +113,7 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     failed_per_second: rate(after.failed - before.failed),
     refused_per_second: rate(after.refused - before.refused),
     limited_per_second: rate(after.limited - before.limited),
+    overloaded_per_second: rate(after.overloaded - before.overloaded),
     get_p50_ms: 1_000 * quantileOf(gets, 0.5),
     get_p99_ms: 1_000 * quantileOf(gets, 0.99),
     put_p50_ms: 1_000 * quantileOf(writes, 0.5),

@@ -16,6 +16,7 @@ import type { ExpiringUser } from '../users/users.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/requests/store-core.ts'
 import { askVnode } from '../backup/backup.ts'
 import { type BucketShown, bucketShown, type ResizeShown } from '../buckets/buckets.ts'
+import { type BusyClient, busiestOfHosts } from '../busiest/busiest.ts'
 import { answered } from '../host-questions.ts'
 import { deletionHoldsOf } from './deletion-holds.ts'
 import { handoverEntry } from '../../actors/ring/bucket-table.ts'
@@ -35,6 +36,8 @@ export interface HostCheckup {
   readonly hints: readonly PendingHints[]
   /** Number of requests in the last hour refused because a client or bucket exceeded a limit; null if not reported. */
   readonly limited: number | null
+  /** Number of requests refused for overload in the last minute. Absent below `overloadedMin`, and up to release 0.9.0. */
+  readonly overloaded?: number
   /** For each reachable host whose exchange this one leads. Releases up to 0.4.0 leave it out. */
   readonly uncompared?: readonly Uncompared[]
   /** Why the autoscaler is stuck; only set at its host, and only while it is. */
@@ -52,6 +55,8 @@ export interface EnteredLoad {
 }
 
 export const enteredMinutes = 5
+/** Fewer refusals in a minute may come from a short stall. */
+const overloadedMin = 100
 
 /** The partition that has gone uncompared with a peer for the longest time. */
 export interface Uncompared {
@@ -91,6 +96,14 @@ export interface CheckupShown {
   readonly holds?: readonly DeletionHold[]
   /** The earliest first. Missing if the users could not be read, and from hosts of 0.8.0 and earlier. */
   readonly expiring_users?: readonly ExpiringUser[] | undefined
+  /** Only while a host is overloaded. */
+  readonly heaviest_client?: HeaviestClient | undefined
+}
+
+/** The client with the most load in the last minute. Only operators and admins are told who it is. */
+export interface HeaviestClient extends Partial<Pick<BusyClient, 'client' | 'addresses'>> {
+  /** Share of the load of all hosts, 0 to 1. */
+  readonly share: number
 }
 
 const restartedMax = 16
@@ -119,6 +132,7 @@ export async function checkupOf(
   return {
     hosts,
     holds,
+    ...(hosts.some(({ overloaded }) => overloaded !== undefined) && (await heaviestOf(core, view, hosts, timeoutMs))),
     defaults: needsOf(defaults),
     buckets: Object.keys(table)
       .filter(bucket => bucket !== handoverEntry)
@@ -126,6 +140,19 @@ export async function checkupOf(
       .sort()
       .map(bucket => ({ bucket, ...needsOf(bucketShown(known, bucket)) }))
   }
+}
+
+/** All hosts count, since a host can be overloaded as a replica by the clients of another. */
+async function heaviestOf(
+  core: StoreCore,
+  view: RingView,
+  checkups: readonly HostCheckup[],
+  timeoutMs: number
+): Promise<Pick<CheckupShown, 'heaviest_client'>> {
+  const reached = view.hosts.filter((_, at) => checkups[at]!.reached)
+  const [heaviest] = (await busiestOfHosts(core, reached, timeoutMs)).clients
+  if (heaviest === undefined || heaviest.minute.share === 0) return {}
+  return { heaviest_client: { client: heaviest.client, addresses: heaviest.addresses, share: heaviest.minute.share } }
 }
 
 async function checkupOfHost(
@@ -157,6 +184,7 @@ async function checkupOfHost(
     restarted: tree?.kind === 'host-description' ? restartedIn(tree.tree) : [],
     hints,
     limited: history?.kind === 'host-history' ? limitedIn(history) : null,
+    ...(history?.kind === 'host-history' && overloadedIn(history)),
     uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : [],
     ...(stuck !== undefined && { autoscaler_stuck: stuck }),
     ...(history?.kind === 'host-history' && enteredIn(history, host.threads))
@@ -185,6 +213,14 @@ function uncomparedIn({ subject, ready, comparison }: WorkItem): Uncompared[] {
 function limitedIn({ figures, seconds }: HistoryShown): number | null {
   const rates = figures.limited_per_second as HistoryShown['figures'][HistoryFigure] | undefined
   return rates === undefined ? null : Math.round(rates.reduce<number>((sum, rate, at) => sum + (rate ?? 0) * seconds[at]!, 0))
+}
+
+export function overloadedIn({ figures, seconds, interval_seconds: interval }: HistoryShown): Pick<HostCheckup, 'overloaded'> {
+  const count = Math.ceil(60 / interval)
+  const rates = (figures as Partial<typeof figures>).overloaded_per_second?.slice(-count) ?? []
+  const lengths = seconds.slice(-count)
+  const overloaded = Math.round(rates.reduce<number>((sum, rate, at) => sum + (rate ?? 0) * lengths[at]!, 0))
+  return overloaded < overloadedMin ? {} : { overloaded }
 }
 
 function unreachableIn({ hosts }: RingView, self: string): string[] {

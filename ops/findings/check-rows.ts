@@ -175,6 +175,20 @@ export const checkRows = {
     cause: 'an actor is restarted after each crash',
     remedy: ({ host }) => crashRemedy(host)
   }),
+  overloaded: checkRow<{ isOfOneClient: boolean }>({
+    severity: 'warning',
+    // As with limits, the clients cause these refusals, which say nothing about the keys.
+    mayRefuse: false,
+    cause: 'more requests arrive than the hosts can serve',
+    remedy: ({ isOfOneClient }) => [
+      way('see which clients, buckets and keys cause the load', 'carillon top --busiest'),
+      way(
+        isOfOneClient
+          ? 'then let the heaviest client keep fewer requests in flight, or set limits.requestsPerSecond. If its load is wanted, add cores or hosts: see docs/overload.md'
+          : 'then add cores or hosts, or send fewer requests: see docs/overload.md'
+      )
+    ]
+  }),
   limited: checkRow({
     severity: 'warning',
     // Limits are the operator's choice, and say nothing about the keys.

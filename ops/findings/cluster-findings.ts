@@ -16,6 +16,7 @@ import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
 import { bucketFindings, lostReasons, riskFindings, zoneFindings } from './quorum-findings.ts'
 import { outlookFindings } from './outlook-findings.ts'
+import { overloadFindings } from './overload-findings.ts'
 import { settingFindings } from './setting-findings.ts'
 import { userFindings } from './user-findings.ts'
 
@@ -88,6 +89,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
     ...(checkup?.holds ?? []).flatMap(hold => holdFindings(hold, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
+    ...(checkup === undefined ? [] : overloadFindings(checkup)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
     ...entryFindings(checkup?.hosts ?? [], about.hosts, ring.replicas),
     ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),

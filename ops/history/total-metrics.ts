@@ -25,6 +25,8 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
   // Hosts also probe each other while a cluster is founded. Refused probes are subtracted: no client waits for them.
   const refusals = (counts: (code: string | undefined) => boolean): number =>
     sum('requests_refused_total', ({ code }) => counts(code)) - sum('probes_refused_total', ({ code }) => counts(code))
+  // A full mailbox refuses requests before the coordinator sees them.
+  const unseen = sum('actor_messages_refused_total', ({ kind }) => kind === 'coordinator')
   return {
     // Whole milliseconds, as the history stores them, so that a rate converts back to the exact count.
     atMs: Math.round(atMs),
@@ -34,12 +36,12 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     directReads: sum('gets_direct_total') + sum('read_cache_hits_total'),
     entered: sum('requests_entered_total'),
     failed: refusals(isFailure),
-    // A full mailbox refuses requests before the coordinator sees them.
     refused:
       refusals(code => !isFailure(code) && code !== retriedOnOtherHost) +
-      sum('actor_messages_refused_total', ({ kind }) => kind === 'coordinator') +
+      unseen +
       sum('limits_exceeded_total', isSeenByNoCoordinator),
     limited: sum('limits_exceeded_total'),
+    overloaded: refusals(code => code === overload) + unseen,
     crashes: sum('actor_crashes_total'),
     cpuSeconds: sum('cpu_seconds_total'),
     loopDelays: buckets('event_loop_delay_seconds'),

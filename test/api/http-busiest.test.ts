@@ -1,8 +1,13 @@
 import t from 'tap'
 import type { BusiestShown } from '../../actors/membership/host-protocol.ts'
+import { fullAccess } from '../../model/access/access.ts'
+import type { Role } from '../../model/access/role.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { type BusyNames, LoadHistory, noLoad } from '../../model/busiest/load-history.ts'
+import type { HistoryShown } from '../../model/history/figure-history.ts'
 import { keyOf, keyOfText } from '../../model/key.ts'
+import type { MachineFacts } from '../../model/machine-facts.ts'
+import { overloadFindings } from '../../ops/findings/overload-findings.ts'
 import { fits } from '../patterns.ts'
 import { httpClusterRig, httpRig, problemOf } from './http-rig.ts'
 
@@ -46,6 +51,20 @@ t.test('busiest: all hosts, or one → the clients with their shares, and the ho
   const unknown = await ask('GET', '/api/v1/busiest?host=zz')
   t.equal(unknown.statusCode, 404)
   t.match(problemOf(unknown)['detail'], /a, b, c/)
+})
+
+t.test('findings: hosts refuse requests for overload → the heaviest client is named, but only to operators', async t => {
+  const { store } = await httpClusterRig(t)
+  const history = { interval_seconds: 10, seconds: [10], figures: { overloaded_per_second: [50] } } as unknown as HistoryShown
+  const machine = () => ({}) as MachineFacts
+  store.change('host-machine', () => undefined)
+  store.inspect(() => ({ busiest, machine, describe() {}, history: (_samples, _isLive, take) => take(history) }))
+  const findingFor = async (role: Role) => overloadFindings(await store.admin.checkup({ ...fullAccess, role }))[0]!
+  const { hosts, detail, remedy } = await findingFor('operator')
+  const what = 'refused 1500 requests for overload in the last minute: the heaviest client'
+  t.strictSame([hosts, detail], [['a', 'b', 'c'], `${what}, "orders" at 10.0.0.1, caused 75 % of the load`])
+  t.match(remedy, 'fewer requests in flight')
+  t.equal((await findingFor('writer')).detail, `${what} caused 75 % of the load`)
 })
 
 t.test('HTTP clients: with a name, without, a batch, a wrong request → counted by name or address', async t => {

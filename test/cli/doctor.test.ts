@@ -192,6 +192,7 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
   ],
   ['an owner seems to lack its zone', { hosts: { d: { zones_expected: ['east'] } } }, ['warning zone_missing d']],
   ['a spare waits', { hosts: { d: { state: 'joining', waiting: true } } }, ['warning host_waiting d']],
+  ['two hosts are overloaded', { checkups: { a: { overloaded: 120 }, c: { overloaded: 900 } } }, ['warning overloaded a c']],
   ['a client exceeds its limits', { checkups: { a: { limited: 12 } } }, ['warning limited a']],
   ['an actor restarted 5 times, the last time ten minutes ago', { checkups: { a: { restarted } } }, ['warning restarts a']],
   [

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { enteredRequests } from '../../api/entered-requests.ts'
-import { enteredIn } from '../../ops/cluster/checkup.ts'
+import { enteredIn, overloadedIn } from '../../ops/cluster/checkup.ts'
 import { HostHistory } from '../../ops/history/host-history.ts'
 import { totalsOf } from '../../ops/history/total-metrics.ts'
 import type { HistoryFigure, IntervalFigures } from '../../model/history/host-totals.ts'
@@ -86,6 +86,19 @@ t.test('history: requests enter over NATS and HTTP → their usual rate after fi
   t.equal(await enteredAfter(29, 50), undefined)
   t.equal(await enteredAfter(6, 5_000), 10)
   t.equal(await enteredAfter(10, 5_000), 1_000)
+})
+
+t.test('history: requests are refused → a host counts as overloaded for a minute after 100 refusals for overload', async t => {
+  const { history, metrics, pass } = rig()
+  const overloadedAfter = async (code: string, count: number, intervals = 1) => {
+    metrics.counter('requests_refused_total', '', { code }).add(count)
+    for (let at = 0; at < intervals; at++) await pass(intervalMs)
+    return overloadedIn(history.shown(limits.historySamplesMax)).overloaded
+  }
+  t.equal(await overloadedAfter('bad_request', 500), undefined)
+  t.equal(await overloadedAfter('overloaded', 90), undefined)
+  t.equal(await overloadedAfter('overloaded', 30, 5), 120)
+  t.equal(await overloadedAfter('overloaded', 0), undefined)
 })
 
 t.test('history: more than an hour passes → the last hour remains, in order', async t => {
