@@ -1,15 +1,14 @@
-import type { AddressInfo } from 'node:net'
 import type { HostConnection } from '../bus/nats/host-connection.ts'
 import { Gate } from '../api/access/gate.ts'
 import type { Audit } from '../model/audit/audit.ts'
 import { operationRoutes } from '../ops/admin-routes.ts'
 import { Admin } from '../ops/admin.ts'
 import { EventFeed, idsBegin } from '../ops/cluster/events.ts'
-import { readinessOf, withStall } from '../ops/cluster/readiness.ts'
+import { readinessOf, stoppingReadiness, withStall } from '../ops/cluster/readiness.ts'
 import { StoreCore, type StoreCoreFigures } from '../api/requests/store-core.ts'
 import { HostProbe } from '../ops/cluster/host-probe.ts'
 import { observeRing } from '../ops/cluster/ring-metrics.ts'
-import { buildHttp } from '../api/http/http-door.ts'
+import { HttpDrain } from '../api/http/drain.ts'
 import { AdminDoor } from '../ops/admin-door.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
 import { type Cancellable, untilNextMs } from '../runtime/time/clock.ts'
@@ -30,7 +29,7 @@ import { requestPrefixOf } from './nats/host-gateway.ts'
 import { observeUtilization } from './scale/utilization.ts'
 import { certificateSecretOf } from './security/host-secrets.ts'
 import { followRing } from '../ops/local-store.ts'
-import { httpSettings, renewDoor } from './threads/http-port.ts'
+import { openHostPorts } from './threads/http-port.ts'
 import { logOf } from '../ops/log/log-parts.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { profileThread } from '../ops/profile/thread-profile.ts'
@@ -66,16 +65,17 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const probe = new HostProbe({ core, host: host.name, threads: settings.threads, clock: systemClock, log: seat.log, metrics })
   let stall: string | undefined
   const readiness = () => withStall(readinessOf(core.view, host.name, probe), stall)
-  metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(readiness().ready))
+  const drain = new HttpDrain(logOf(seat.log, 'http'))
+  // Only for probes: in the cluster's health, a stop is no fault.
+  const probed = () => (drain.hasBegun ? stoppingReadiness(host.name) : readiness())
+  metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(probed().ready))
   observeUtilization(metrics, systemClock, 'api', () => ({ turns: core.turns, items: core.figures().requests, upkeepMs: 0 }))
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)
-  const operations = operationRoutes(admin, { feed, readiness })
+  const operations = operationRoutes(admin, { feed, readiness: probed })
   const parts = { core, operations, gate, metrics, audit, clients, traces: traces.doors, log: logOf(seat.log, 'http') }
-  const app = await buildHttp({ ...parts, silences, settings: httpSettings(settings), version: settings.version })
-  await app.listen({ host: host.bind, port: settings.httpPort })
+  const http = await openHostPorts(settings, { silences, drain, ...parts })
   silences.start()
-  const { port } = app.server.address() as AddressInfo
 
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
@@ -85,14 +85,15 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     drain: close,
     stop: close,
     command: serveCommands('api', {
-      port: () => port,
+      port: () => http.port,
+      drain: noticeMs => drain.run(noticeMs),
       readiness,
       stall: why => void (stall = why),
       links: () => bus.connections(),
       load: () => httpLoadOf(clients),
       tls(renewed) {
         renewTls(settings, renewed)
-        renewDoor(settings, app)
+        http.renew()
       },
       users: users => gate.renew(users),
       profile: profileThread,
@@ -105,7 +106,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     probe.close()
     subscription.end()
     adminDoor.close()
-    await app.close()
+    await http.close()
     audit.close()
     await connection.close()
     await core.close()

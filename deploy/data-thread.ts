@@ -277,6 +277,7 @@ function servingHandlers(
       renewTls(settings, renewed)
       http?.renew()
     },
+    drain: async noticeMs => await http?.drain(noticeMs),
     users: renewed => users.renew(renewed),
     room: room => void Object.assign(shared.room, room),
     links: () => bus.connections(),

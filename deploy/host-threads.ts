@@ -380,6 +380,18 @@ export class HostThreads {
     await this.#update([this.#thread('system')], 'aside', isAside, answerMsMax).catch(() => {})
   }
 
+  /** Fails the readiness probes, and closes all HTTP ports after `http.drainMs`. Resolves when their requests have finished. */
+  async drainHttp(): Promise<void> {
+    if (this.#isEmbedded) return
+    const { httpDrainMs, httpThreadsPort } = this.#host
+    const threads = [this.#thread('api'), ...(httpThreadsPort === 0 ? [] : this.#dataThreads)]
+    const timeoutMs = httpDrainMs + limits.httpFinishMsMax + answerMsMax
+    this.#latest.drain = { argument: httpDrainMs, threads }
+    // A thread that dies must not shorten the drain of the others.
+    const running = threads.filter(({ state }) => state === 'running')
+    await Promise.allSettled(running.map(thread => sendCommand(thread, 'drain', httpDrainMs, timeoutMs)))
+  }
+
   /** Opens the socket of a shared store, or stops taking its requests for good. @throws the socket cannot be opened */
   async takeGuests(takesGuests: boolean): Promise<void> {
     if (takesGuests === (this.#latest.guests?.argument ?? false)) return

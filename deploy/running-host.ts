@@ -76,7 +76,7 @@ export interface Host extends AsyncDisposable {
    * change nothing, and the log gives the reason.
    */
   renewCertificate(): Promise<void>
-  /** Completes requests in flight, flushes everything and closes. Idempotent. */
+  /** Fails the readiness probes for `httpDrainMs`, completes requests in flight, flushes everything and closes. Idempotent. */
   stop(): Promise<void>
 }
 
@@ -345,7 +345,7 @@ export class RunningHost implements Host {
 
   async #stop(): Promise<void> {
     this.#log.info({}, 'the host stops')
-    await this.#announceStop()
+    await Promise.all([this.#threads?.drainHttp(), this.#announceStop()])
     await this.#store.close()
     this.#reports?.close()
     await this.#certificate?.stop()
@@ -366,6 +366,8 @@ export class RunningHost implements Host {
   async #announceStop(): Promise<void> {
     await this.#threads?.takeGuests(false).catch(() => {})
     if (this.#nats === undefined) return
+    // After the announcement, nats-server accepts no clients, although a load balancer may still send some during the drain.
+    await wait(Math.max(0, this.#settings.httpDrainMs - stopNoticeMs))
     await this.#threads?.standAside(true)
     this.#nats.announceEnd()
     await wait(stopNoticeMs)

@@ -123,6 +123,12 @@ export const limits = Object.freeze({
   /** Open HTTP connections of one host. Each takes about 20 KB. */
   httpConnectionsDefault: 16_384,
   httpConnectionsMax: 1_000_000,
+  /** Open connections to the port for operations. Probes, monitoring and consoles need few. */
+  opsConnectionsMax: 1_024,
+  /** Longest `http.drainMs`. With `httpFinishMsMax`, it leaves most of `patience.stopMs` to the rest of a stop. */
+  httpDrainMsMax: 60_000,
+  /** How long a stopping host waits for HTTP requests in flight. Higher: one slow client delays a stop for longer. */
+  httpFinishMsMax: 10_000,
   /** Connections that a thread accepts from other threads and clients. */
   linkConnectionsMax: 4096,
   /** Subscriptions through which operators observe one thread. */

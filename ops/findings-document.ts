@@ -54,6 +54,7 @@ const meanings: Readonly<Record<Code, string>> = {
   limited: 'a host has refused requests because of [rate limits](security.md)',
   user_expires:
     'the access of a [user](security.md#users-roles-and-grants) expires within 14 days, or expired within the last day',
+  http_saturated: 'a host’s [HTTP thread is saturated](client-ports.md#a-saturated-http-thread)',
   clients_uneven: 'most requests [enter at only some hosts](troubleshooting.md#clients-use-only-some-hosts)',
   autoscaler_stuck: 'the [autoscaler](autoscaling.md) cannot do what the load asks for',
   setting_kept: 'a host’s [setting](configuration.md) differs from the stored value, which stays',

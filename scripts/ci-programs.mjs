@@ -9,6 +9,7 @@ const fromApt = {
   'nats-server': 'nats-server',
   chromium: 'chromium',
   'redis-server': 'redis-server',
+  haproxy: 'haproxy',
   etcd: 'etcd-server',
   promtool: 'prometheus',
   'systemd-analyze': 'systemd',

@@ -26,6 +26,13 @@ export function unless(...programs: string[]): Skip {
   return missing !== undefined && `${missing} is not on PATH`
 }
 
+/** Debian installs it in /usr/sbin, which only root has on PATH. */
+export const haproxy = join(folderOf('haproxy') ?? '/usr/sbin', 'haproxy')
+
+export function unlessHaproxy(): Skip {
+  return unless('openssl') || unlessAbleTo('run haproxy', `'${haproxy}' -v`)
+}
+
 export function unlessMounting(): Skip {
   return unlessAbleTo('mount a tmpfs', 'mkdir disk && mount -t tmpfs -o size=1m tmpfs disk && umount -l disk')
 }

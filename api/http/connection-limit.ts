@@ -15,14 +15,21 @@ export const timeoutsCheckedMsMin = 100
 /** Minimum interval between two searches for idle connections. */
 const idleSearchIntervalMs = 1_000
 
+/** For each kind of port: its metric, and its use of file descriptors. Operators still get some when applications get none. */
+const ports = Object.freeze({
+  applications: { gauge: 'http_connections', help: 'Open HTTP connections', use: 'http' },
+  operations: { gauge: 'http_ops_connections', help: 'Open connections to the port for operations', use: 'monitor' }
+} as const)
+
 /**
- * Limits the open connections of the HTTP door. At the limit, a new connection replaces another one, so that waiting connections
+ * Limits the open connections of an HTTP port. At the limit, a new connection replaces another one, so that waiting connections
  * cannot lock clients out. The first to be closed is the oldest connection that has not yet sent a complete request. If there is
  * none, all connections that are idle between requests are closed. If every connection is busy, the new one is closed.
  * The limit also counts as reached if the process has few file descriptors left.
  */
 export class ConnectionLimit {
   readonly #limit: number
+  readonly #port: keyof typeof ports
   readonly #log: Log
   readonly #closed: Readonly<Record<'waiting' | 'idle' | 'new', Counter>>
   readonly #servers = new Set<Server>()
@@ -31,13 +38,14 @@ export class ConnectionLimit {
   readonly #newcomers = new Map<string, Socket>()
   #searchedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(limit: number, log: Log, metrics: Metrics) {
+  constructor(limit: number, log: Log, metrics: Metrics, port: keyof typeof ports) {
     this.#limit = limit
+    this.#port = port
     this.#log = log
     const counter = (what: string): Counter =>
       metrics.counter('http_connections_closed_total', 'HTTP connections that were closed because too many were open', { what })
     this.#closed = { waiting: counter('waiting'), idle: counter('idle'), new: counter('new') }
-    metrics.observe('http_connections', 'Open HTTP connections', () => this.#open.size)
+    metrics.observe(ports[port].gauge, ports[port].help, () => this.#open.size)
   }
 
   watch(server: Server): void {
@@ -57,7 +65,7 @@ export class ConnectionLimit {
   }
 
   #accept(socket: Socket): void {
-    const isFull = this.#open.size >= this.#limit || isAtReserve('http')
+    const isFull = this.#open.size >= this.#limit || isAtReserve(ports[this.#port].use)
     // This is checked first, because making room frees a low descriptor, which hides how many are taken.
     const isExhausted = isFull && isAtReserve('replacing')
     if ((isFull && this.#open.size > 0 && !this.#makeRoom()) || isExhausted) {
@@ -87,7 +95,7 @@ export class ConnectionLimit {
 
   #makeRoom(): boolean {
     const limit = this.#open.size >= this.#limit ? this.#limit : 'open files (ulimit -n)'
-    this.#log.warn({ limit }, 'too many HTTP connections are open: some are closed to make room for new ones')
+    this.#log.warn({ limit, port: this.#port }, 'too many HTTP connections are open: some are closed to make room for new ones')
     const [oldest] = this.#newcomers
     if (oldest !== undefined) {
       this.#newcomers.delete(oldest[0])

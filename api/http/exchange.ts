@@ -41,12 +41,20 @@ export function pathParameters({ params }: HttpRequest): { readonly bucket?: str
   return params as object
 }
 
+const streamType = 'text/event-stream'
+
 /** Takes a reply over from Fastify, and begins server-sent events. */
 export function openStream(reply: FastifyReply): ServerResponse {
   reply.hijack()
   const stream = reply.raw
   for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) stream.setHeader(name, value)
-  stream.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
+  stream.setHeader('content-type', streamType)
+  stream.writeHead(200, { 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
   stream.write('retry: 1000\n\n')
   return stream
+}
+
+/** Whether the reply comes from `openStream`, and so never ends by itself. */
+export function isStream(reply: ServerResponse): boolean {
+  return reply.getHeader('content-type') === streamType
 }

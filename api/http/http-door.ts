@@ -1,4 +1,4 @@
-import { IncomingMessage, type Server, ServerResponse } from 'node:http'
+import { IncomingMessage, type RequestListener, type Server, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { fastify, type FastifyInstance, type FastifyReply } from 'fastify'
@@ -25,10 +25,12 @@ import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins, refuseOtherOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
 import type { HostRoutes, KeyDoor } from './door.ts'
+import type { HttpDrain } from './drain.ts'
 import type { Step, HttpReply, HttpRequest } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
 import { limitClients } from './limited-clients.ts'
 import { noteActs, noteRefusal } from './noted-acts.ts'
+import { refuseApplications } from './operations-port.ts'
 import { PlainRequests } from './plain-requests.ts'
 import { sendFault } from './problem.ts'
 import { rawRoutes } from './raw-routes.ts'
@@ -123,6 +125,8 @@ export interface HttpOptions {
   readonly traces?: DoorTraces | undefined
   /** Undefined: writes begin however long the thread has stood still. */
   readonly silences?: Silences | undefined
+  /** Lets requests finish before `close`; undefined: `close` cuts them off. */
+  readonly drain?: HttpDrain | undefined
   /** Milliseconds since 1970; default: the system clock. */
   wallMs?(): number
   /** Version shown in the API description. */
@@ -138,16 +142,12 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   const door: KeyDoor = { core, settings, log, wallMs: options.wallMs ?? Date.now }
   const gate = options.gate ?? new Gate(settings.token)
   const forBrowsers = browserHeaders(settings.tls !== undefined)
-  const broken = new BrokenRequests(forBrowsers)
 
   const app = fastify({
-    logger: false,
     bodyLimit: bodyBytesMaxOf(settings),
-    forceCloseConnections: true,
     // Accept keys up to the length of the headers, so that the door itself can report an overlong key.
     routerOptions: { maxParamLength: headerBytesMax },
-    ...serverOptionsOf(settings),
-    clientErrorHandler: (error, socket) => broken.answer(error, socket),
+    ...serverOptionsOf(settings, forBrowsers),
     schemaController: schemasUnused,
     frameworkErrors: (error, request, reply) => {
       // Fastify runs no hooks here, so the credentials are checked again.
@@ -163,8 +163,11 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   if (operations !== undefined) describeApi(app, settings, options.version ?? '0')
 
   const routes = { jsonRoutes: storeRoutes(door), rawRoutes: rawRoutes(door) }
-  const limit = new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics)
-  watchServers(app, limit, new PlainRequests({ settings, log, ...routes, ...steps }))
+  const limit = new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics, 'applications')
+  const plain = new PlainRequests({ settings, log, ...routes, ...steps })
+  watchServers(app, limit, options.drain, (request, response) => {
+    if (!plain.take(request, response)) app.routing(request, response)
+  })
   for (const route of routes.jsonRoutes) app.route({ ...route })
   batchRoutes(app, door)
   jobRoutes(app, door, () => operations?.host() ?? core.host)
@@ -181,6 +184,21 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   options.extend?.(app)
   answerOtherMethods()
   return app
+}
+
+/**
+ * The port for operations, not yet listening. It passes its requests to `app`, so credentials, grants and the limits of clients are
+ * the same. But it has its own queue of new connections and its own limit of open ones, which a flood at `app` cannot fill.
+ * @param options those with which `app` was built
+ */
+export function buildOpsPort(app: FastifyInstance, options: HttpOptions): FastifyInstance {
+  const settings: HttpSettings = { ...httpSettingsDefault, ...options.settings }
+  const { log = silentLog, metrics = silentMetrics, drain } = options
+  const serverOptions = serverOptionsOf(settings, browserHeaders(settings.tls !== undefined))
+  const port = fastify({ schemaController: schemasUnused, ...serverOptions }) as unknown as FastifyInstance
+  const limit = new ConnectionLimit(Math.min(settings.connectionsMax, limits.opsConnectionsMax), log, metrics, 'operations')
+  watchServers(port, limit, drain, (request, response) => app.routing(request, response))
+  return port
 }
 
 /** Adds the hooks that every request passes. @returns the same steps for plain requests */
@@ -224,6 +242,7 @@ async function addSteps(
   declareNeeds(app)
   const hasAccess = requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
   refuseOtherOrigins(app, settings.corsOrigins, request => noteRefusal(audit, request, undefined))
+  refuseApplications(app, settings.opsPort)
   const isWithinLimits = limitClients(app, settings, metrics, log)
   refuseMisreadBodies(app)
   refuseUnusedInput(app)
@@ -235,11 +254,16 @@ async function addSteps(
   return { headers, admit, checkTime: refuseLateRequests(app, door, options.silences), answered }
 }
 
-function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTimeoutMs: requestTimeout }: HttpSettings) {
+function serverOptionsOf(settings: HttpSettings, forBrowsers: Readonly<Record<string, string>>) {
+  const { tls, headersTimeoutMs: headersTimeout, wholeRequestTimeoutMs: requestTimeout } = settings
+  const broken = new BrokenRequests(forBrowsers)
   // Each check wakes the thread.
   const connectionsCheckingInterval = Math.max(timeoutsCheckedMsMin, Math.floor(headersTimeout / 10))
   const http = { maxHeaderSize: headerBytesMax, headersTimeout, connectionsCheckingInterval }
   return {
+    logger: false,
+    forceCloseConnections: true,
+    clientErrorHandler: broken.answer.bind(broken),
     requestTimeout,
     connectionTimeout: silentTimeoutMs,
     keepAliveTimeout: keepAliveTimeoutMs,
@@ -248,12 +272,15 @@ function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTi
   }
 }
 
-/** Limits the connections of the app's servers, and offers each of their requests to `plain` before Fastify. */
-function watchServers(app: FastifyInstance, limit: ConnectionLimit, plain: PlainRequests): void {
-  const route = (request: IncomingMessage, response: ServerResponse): void => {
-    if (!plain.take(request, response)) app.routing(request, response)
+/** Limits the connections of the app's servers, and gives their requests to `serve` instead of Fastify. */
+function watchServers(app: FastifyInstance, limit: ConnectionLimit, drain: HttpDrain | undefined, serve: RequestListener): void {
+  const route: RequestListener = (request, response) => {
+    if (drain === undefined || drain.admit(request, response)) serve(request, response)
   }
-  const watch = (server: Server): void => limit.watch(server.removeAllListeners('request').on('request', route))
+  const watch = (server: Server): void => {
+    limit.watch(server.removeAllListeners('request').on('request', route))
+    drain?.watch(server)
+  }
   watch(app.server)
   app.addHook('onListen', done => {
     serversOf(app).slice(1).forEach(watch)

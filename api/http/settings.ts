@@ -29,6 +29,8 @@ export interface HttpSettings {
   readonly eventStreamsMax: number
   /** Most open connections, see `ConnectionLimit`. */
   readonly connectionsMax: number
+  /** The port for operations, see `buildOpsPort`; 0: none. */
+  readonly opsPort: number
   /** Time limits for the headers and for the whole request to arrive, counted from the start of the connection or request. */
   readonly headersTimeoutMs: number
   readonly wholeRequestTimeoutMs: number
@@ -58,6 +60,7 @@ export const httpSettingsDefault: HttpSettings = Object.freeze({
   tls: undefined,
   eventStreamsMax: 64,
   connectionsMax: limits.httpConnectionsDefault,
+  opsPort: 0,
   // Node's own defaults allow for uploads that take minutes.
   headersTimeoutMs: 10_000,
   wholeRequestTimeoutMs: 30_000

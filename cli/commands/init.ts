@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
+import { limits } from '../../model/limits.ts'
 import { counted } from '../../api/wording.ts'
 import {
   adminTokenFile,
@@ -17,12 +18,14 @@ type Door = keyof Ports
 interface Flags extends Readonly<Partial<Record<`${Door}Port`, number>>> {
   readonly hosts: readonly string[]
   readonly zones?: readonly string[]
+  readonly opsPort?: number
   readonly cluster: string
   readonly days: number
   readonly json?: boolean
 }
 
 const directoryDefault = 'carillon-cluster'
+const opsPortOffset = 100
 const doors = Object.keys(usualPorts) as Door[]
 const portOptions: Readonly<Record<Door, readonly [about: string, min: number, max: number]>> = {
   http: ['HTTP port of each host', 1, 65_535],
@@ -52,7 +55,9 @@ export function define(command: Command, terminal: Terminal): void {
     const [about, min, max] = portOptions[door]
     command.addOption(wholeOption(`--${door}-port <PORT>`, `${about} (default: ${usualPorts[door]})`, min, max))
   }
+  const aboutOps = `port for probes, metrics and the console; 0 for none (default: ${opsPortOffset} above the HTTP port)`
   command
+    .addOption(wholeOption('--ops-port <PORT>', aboutOps, 0, 65_535))
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, 3_650).default(365))
     .option('--json', 'print JSON')
     .action(async (directory: string, flags: Flags) => {
@@ -61,7 +66,9 @@ export function define(command: Command, terminal: Terminal): void {
         throw new UsageError(
           `--zones names ${counted(zones.length, 'zone')} for ${counted(hosts.length, 'host')}: name one for each host; they may repeat`
         )
-      const made = await setUpCluster({ directory, cluster, hosts, zones, days, ports: portsOf(flags) }).catch((error: Error) => {
+      const ports = portsOf(flags)
+      const opsPort = opsPortOf(ports, flags.opsPort)
+      const made = await setUpCluster({ directory, cluster, hosts, zones, days, ports, opsPort }).catch((error: Error) => {
         throw new CommandFailure(error.message)
       })
       if (json === true) return terminal.output.write(`${JSON.stringify(made)}\n`)
@@ -84,6 +91,24 @@ function portsOf(flags: Flags): Ports {
     if (first !== door) throw new UsageError(`--${first}-port and --${door}-port are both ${portOf(door)}: change one of them`)
   }
   return Object.fromEntries(doors.filter(door => flags[`${door}Port`] !== undefined).map(door => [door, portOf(door)]))
+}
+
+/**
+ * The default follows the HTTP port, so that clusters that share machines get different ones, and skips ports that are in use.
+ * @throws {UsageError} the given port is that of another door
+ */
+function opsPortOf(ports: Ports, given: number | undefined): number {
+  const all = { ...usualPorts, ...ports }
+  if (given !== undefined) {
+    const other = doors.find(door => given !== 0 && all[door] === given)
+    if (other !== undefined) throw new UsageError(`--${other}-port and --ops-port are both ${given}: change one of them`)
+    return given
+  }
+  const isTaken = (port: number): boolean =>
+    Object.values(all).includes(port) || (port >= all.links && port < all.links + limits.dataThreadsMax)
+  let port = all.http + opsPortOffset
+  while (port > 65_535 || isTaken(port)) port = port > 65_535 ? usualPorts.http + opsPortOffset : port + 1
+  return port
 }
 
 function nextSteps(directory: string, { hosts, authority }: ClusterSetUp): string {

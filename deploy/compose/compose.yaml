@@ -20,7 +20,7 @@ x-host: &host
       - CMD
       - node
       - -e
-      - "fetch('https://' + process.env.CARILLON_ADVERTISE + ':7070/healthz?ready', { signal: AbortSignal.timeout(5000 + 2 * performance.now()) }).then(a => process.exit(a.ok ? 0 : 1), () => process.exit(1))"
+      - "fetch('https://' + process.env.CARILLON_ADVERTISE + ':7170/healthz?ready', { signal: AbortSignal.timeout(5000 + 2 * performance.now()) }).then(a => process.exit(a.ok ? 0 : 1), () => process.exit(1))"
     interval: 10s
     # Each check starts Node, which takes long on a slow machine. The limit of its request grows with that time.
     timeout: 60s
@@ -29,6 +29,8 @@ x-host: &host
 
 x-settings: &settings
   CARILLON_BIND: 0.0.0.0
+  # For the health check, metrics and the console. It still answers when applications overload port 7070.
+  CARILLON_OPS_PORT: "7170"
   CARILLON_DATA: /var/lib/carillon
   CARILLON_JOIN: host-1:7620,host-2:7620,host-3:7620
   # Until this many hosts have joined for the first time, a write needs a quorum of them.
@@ -53,7 +55,7 @@ services:
       CARILLON_NAME: host-1
       CARILLON_ADVERTISE: host-1
       CARILLON_ZONE: zone-1
-    ports: ["127.0.0.1:7071:7070", "127.0.0.1:7421:7420"]
+    ports: ["127.0.0.1:7071:7070", "127.0.0.1:7171:7170", "127.0.0.1:7421:7420"]
     volumes: ["host-1:/var/lib/carillon"]
     secrets:
       - token
@@ -69,7 +71,7 @@ services:
       CARILLON_NAME: host-2
       CARILLON_ADVERTISE: host-2
       CARILLON_ZONE: zone-2
-    ports: ["127.0.0.1:7072:7070", "127.0.0.1:7422:7420"]
+    ports: ["127.0.0.1:7072:7070", "127.0.0.1:7172:7170", "127.0.0.1:7422:7420"]
     volumes: ["host-2:/var/lib/carillon"]
     secrets:
       - token
@@ -85,7 +87,7 @@ services:
       CARILLON_NAME: host-3
       CARILLON_ADVERTISE: host-3
       CARILLON_ZONE: zone-3
-    ports: ["127.0.0.1:7073:7070", "127.0.0.1:7423:7420"]
+    ports: ["127.0.0.1:7073:7070", "127.0.0.1:7173:7170", "127.0.0.1:7423:7420"]
     volumes: ["host-3:/var/lib/carillon"]
     secrets:
       - token

@@ -4,6 +4,7 @@ import type { KeptSettings } from '../../model/kept-settings.ts'
 import { limits } from '../../model/limits.ts'
 import { autoscaleSettings } from './configuration-autoscale.ts'
 import { busSettings } from './configuration-bus.ts'
+import { httpDoorSettings } from './configuration-http.ts'
 import { clientLimits } from './configuration-limits.ts'
 import { logSettings } from './configuration-log.ts'
 import { storageSettings } from './configuration-storage.ts'
@@ -62,31 +63,7 @@ export const hostSettingsSchema = Type.Object(
         'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
     }),
     httpPort: Type.Integer({ key: 'http.port', default: 7070, onChange: applies(), ...port('HTTP interface: API and metrics.') }),
-    httpThreadsPort: Type.Integer({
-      key: 'http.threadsPort',
-      default: 0,
-      minimum: 0,
-      maximum: 65_535 - 64,
-      allowed: 'a port from 1 to 65471, or 0 for none',
-      onChange: applies(),
-      description:
-        'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 5 MB more memory when idle. 0: none.'
-    }),
-    corsOrigins: Type.Array(
-      Type.String({
-        pattern: '^(\\*|[a-z][a-z0-9+.-]*://[^\\sA-Z/?#@,*]+)$',
-        allowed: 'https://HOST, as browsers send it, or *'
-      }),
-      {
-        key: 'http.corsOrigins',
-        default: [],
-        maxItems: 64,
-        allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
-        onChange: applies(),
-        description:
-          'Origins whose web pages may call the HTTP interface (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
-      }
-    ),
+    ...httpDoorSettings,
     natsPort: Type.Integer({
       key: 'nats.port',
       default: 7420,

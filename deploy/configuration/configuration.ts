@@ -340,7 +340,7 @@ function refuseGateways(checked: HostSettings, refuse: (name: SettingName, why?:
 
 function refuseSharedPorts(checked: HostSettings, refuse: (name: SettingName, why: string) => void): void {
   const taken = new Map<number, SettingName>()
-  for (const name of ['httpPort', 'natsPort', 'routePort', 'monitorPort', 'gatewayPort'] as const) {
+  for (const name of ['httpPort', 'natsPort', 'routePort', 'monitorPort', 'gatewayPort', 'opsPort'] as const) {
     const other = taken.get(checked[name])
     if (other !== undefined) refuse(name, `a port of its own: ${settings.find(each => each.name === other)!.key} has this one`)
     else if (checked[name] !== 0) taken.set(checked[name], name)

@@ -4,6 +4,7 @@ import { type HostSettings, settings } from './configuration-schema.ts'
 const plausible = [
   ['healAfterMs', 60_000, 'a minute, so even a restart may take a host out of the cluster: 30 minutes are 1800000'],
   ['requestTimeoutMs', 50, '50 ms, so sound requests may time out: 2 seconds are 2000'],
+  ['httpDrainMs', 100, '100 ms, so a load balancer cannot notice a stop in time: 5 seconds are 5000'],
   ['autoscaleCooldownMs', 1_000, 'a second, so the load of one step may cause the next: 2 minutes are 120000'],
   ['storageDivideBytes', 65_536, '64 KiB, so even a tiny table divides, which cannot be undone: 4 GiB are 4294967296'],
   ['hotCacheBytes', 65_536, '64 KiB, so hardly any records are cached: 16 MiB are 16777216'],

@@ -112,13 +112,16 @@ export function linkPortsOf(
 }
 
 function portsOf(
-  { httpPort, natsPort, routePort, gatewayPort, busServers }: HostSettings,
+  { httpPort, opsPort, natsPort, routePort, gatewayPort, busServers }: HostSettings,
   spelled: (name: SettingName) => string
 ): WantedPort[] {
-  const http = { port: httpPort, use: `HTTP, ${spelled('httpPort')}` }
-  if (busServers.length > 0) return [http]
+  const http = [
+    { port: httpPort, use: `HTTP, ${spelled('httpPort')}` },
+    { port: opsPort, use: `HTTP for operations, ${spelled('opsPort')}` }
+  ]
+  if (busServers.length > 0) return http
   return [
-    http,
+    ...http,
     { port: natsPort, use: `NATS, ${spelled('natsPort')}` },
     { port: routePort, use: `NATS routes, ${spelled('routePort')}` },
     { port: gatewayPort, use: `NATS gateway, ${spelled('gatewayPort')}` }

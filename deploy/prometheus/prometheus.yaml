@@ -12,4 +12,5 @@ scrape_configs:
     tls_config:
       ca_file: ca.pem
     static_configs:
-      - targets: [a.example.org:7070, b.example.org:7070, c.example.org:7070]
+      # The hosts' http.opsPort. If they have none, use http.port.
+      - targets: [a.example.org:7170, b.example.org:7170, c.example.org:7170]

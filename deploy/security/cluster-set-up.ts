@@ -21,6 +21,8 @@ export interface ClusterOrder {
   readonly days: number
   /** The same for all hosts. */
   readonly ports: Ports
+  /** The setting `http.opsPort`. */
+  readonly opsPort: number
 }
 
 export interface HostFolder {
@@ -50,7 +52,15 @@ const secretBytes = 32
  * and npm ignore the directory.
  * @throws {Error} with a message for the user
  */
-export async function setUpCluster({ directory, cluster, hosts, zones, days, ports }: ClusterOrder): Promise<ClusterSetUp> {
+export async function setUpCluster({
+  directory,
+  cluster,
+  hosts,
+  zones,
+  days,
+  ports,
+  opsPort
+}: ClusterOrder): Promise<ClusterSetUp> {
   const present = await readdir(directory).catch(() => [])
   if (present.length > 0)
     throw new Error(
@@ -86,6 +96,7 @@ export async function setUpCluster({ directory, cluster, hosts, zones, days, por
         address,
         zone: zones?.[index],
         ports,
+        opsPort,
         others,
         isFirst: index === 0
       })
@@ -120,14 +131,16 @@ interface HostSettingsText {
   readonly isFirst: boolean
   readonly zone: string | undefined
   readonly ports: Ports
+  readonly opsPort: number
 }
 
-function settingsText({ cluster, name, address, zone, ports, others, isFirst }: HostSettingsText): string {
+function settingsText({ cluster, name, address, zone, ports, opsPort, others, isFirst }: HostSettingsText): string {
+  const { http, ...otherPorts } = ports
   const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
   const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
   const place = [
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
-    ...Object.entries(ports).map(([door, port]) => `${door}: { port: ${port} }\n`)
+    ...Object.entries(otherPorts).map(([door, port]) => `${door}: { port: ${port} }\n`)
   ]
   return `# Start the host in this folder: carillon host
 name: ${name}
@@ -135,6 +148,12 @@ cluster: ${cluster}
 bind: ${JSON.stringify(isIP(address) === 0 ? '0.0.0.0' : address)}
 advertise: ${JSON.stringify(address)}
 ${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
+http:
+  port: ${http ?? usualPorts.http}
+  # For probes, metrics and the console. It still answers when applications overload the port above.
+  opsPort: ${opsPort}
+  # A stopping host fails its readiness probes for this long, so that a load balancer can turn away first.
+  drainMs: 7000
 # A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
 healAfterMs: 1800000
 # Nothing is erased while a host is down. If that would fill the disks, three hosts go on as two. The price: writes with w=1

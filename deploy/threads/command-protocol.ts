@@ -34,6 +34,8 @@ interface Updates {
   aside: Command<'system', boolean, void>
   /** Whether the socket of a shared store takes requests. Only for `guestDoorThread`. */
   guests: Command<'data', boolean, void>
+  /** Closes the thread's HTTP ports after this many milliseconds. Answers when their requests have finished. */
+  drain: Command<'data' | 'api', number, void>
 }
 
 /** What the main thread of a host can ask of the others. Each kind of thread has its handlers in `<kind>-thread.ts`. */

@@ -1,6 +1,8 @@
+import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { StoreCore } from '../../api/requests/store-core.ts'
-import { buildHttp, type HttpOptions, renewCertificate } from '../../api/http/http-door.ts'
+import { HttpDrain } from '../../api/http/drain.ts'
+import { buildHttp, buildOpsPort, type HttpOptions, renewCertificate } from '../../api/http/http-door.ts'
 import type { HttpSettings } from '../../api/http/settings.ts'
 import type { Bus } from '../../bus/bus.ts'
 import { joinedBuses } from '../../bus/joined-buses.ts'
@@ -12,7 +14,37 @@ import { followRing } from '../../ops/local-store.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { useShareOf } from './host-use.ts'
 import { threadBus } from './thread-bus.ts'
-import type { CommonSettings, DataThreadSettings } from './thread-settings.ts'
+import type { ApiThreadSettings, CommonSettings, DataThreadSettings } from './thread-settings.ts'
+
+/** The HTTP ports of the api thread. */
+export interface HostPorts {
+  /** The number of `http.port`, also if any free one was asked for. */
+  readonly port: number
+  /** Call it after `renewTls`. */
+  renew(): void
+  close(): Promise<void>
+}
+
+/** Listens on `http.port`, and on `http.opsPort` if it is set. */
+export async function openHostPorts(settings: ApiThreadSettings, parts: HttpOptions): Promise<HostPorts> {
+  const { bind: host, opsPort } = settings.host
+  const options = { settings: { opsPort, ...httpSettings(settings) }, version: settings.version, ...parts }
+  const app = await buildHttp(options)
+  await app.listen({ host, port: settings.httpPort })
+  const ops = opsPort === 0 ? undefined : buildOpsPort(app, options)
+  await ops?.listen({ host, port: opsPort })
+  return {
+    port: (app.server.address() as AddressInfo).port,
+    renew() {
+      renewDoor(settings, app)
+      if (ops !== undefined) renewDoor(settings, ops)
+    },
+    async close() {
+      await ops?.close()
+      await app.close()
+    }
+  }
+}
 
 /** The HTTP port of a data thread. */
 export interface KeyPort {
@@ -23,6 +55,8 @@ export interface KeyPort {
   listen(): Promise<void>
   /** Call it after `renewTls`. */
   renew(): void
+  /** See `HttpDrain.run`. */
+  drain(noticeMs: number): Promise<void>
   /** Idempotent. */
   close(): Promise<void>
 }
@@ -42,7 +76,8 @@ export async function keyPort(
   const subscription = followRing(core, systemClock, host.name)
   const clients = new LoadCounts(limits.clientsCountedMax)
   const shared = { use: useShareOf(use.http, index), ...httpSettings(settings) }
-  const app = await buildHttp({ core, clients, log: logOf(log, 'http'), settings: shared, ...parts })
+  const drain = new HttpDrain(logOf(log, 'http'))
+  const app = await buildHttp({ core, clients, drain, log: logOf(log, 'http'), settings: shared, ...parts })
   return {
     bus,
     clients,
@@ -50,6 +85,7 @@ export async function keyPort(
       await app.listen({ host: host.bind, port: host.httpThreadsPort + index })
     },
     renew: () => renewDoor(settings, app),
+    drain: noticeMs => drain.run(noticeMs),
     async close() {
       subscription.end()
       await app.close()
@@ -58,7 +94,7 @@ export async function keyPort(
   }
 }
 
-export function httpSettings(settings: CommonSettings): Partial<HttpSettings> {
+function httpSettings(settings: CommonSettings): Partial<HttpSettings> {
   const { cluster, pairBytesMax, requestTimeoutMs, token, corsOrigins, httpConnections: connectionsMax } = settings.host
   const { requestsPerSecond: rateLimitPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings.host
   const limits = { rateLimitPerSecond, bytesPerSecond, requestsInFlight, watchers, connectionsMax }
@@ -66,7 +102,7 @@ export function httpSettings(settings: CommonSettings): Partial<HttpSettings> {
 }
 
 /** Uses the certificate that the settings have now. */
-export function renewDoor(settings: CommonSettings, app: FastifyInstance): void {
+function renewDoor(settings: CommonSettings, app: FastifyInstance): void {
   const tls = doorTls(settings)
   if (tls !== undefined) renewCertificate(app, tls)
 }

@@ -17,6 +17,8 @@ export interface HostTotals {
   readonly overloaded: number
   readonly crashes: number
   readonly cpuSeconds: number
+  /** Time for which the thread behind `http.port` was utilized. */
+  readonly httpSeconds: number
   /** Delays of the event loops of all threads. */
   readonly loopDelays: Buckets
   readonly inFlight: number
@@ -81,7 +83,8 @@ export const historyFigures = Object.freeze([
   'data_free_bytes',
   'disk_room_bytes',
   'hosts_down',
-  'overloaded_per_second'
+  'overloaded_per_second',
+  'http_utilization'
 ] as const)
 
 export type HistoryFigure = (typeof historyFigures)[number]
@@ -95,7 +98,16 @@ export function noTotals(atMs: number): HostTotals {
   const counters = { deletes: 0, directReads: 0, entered: 0, crashes: 0, cpuSeconds: 0, ...refusals }
   const disk = { diskUsedBytes: 0, diskBytes: 0, diskRoomBytes: Number.NaN, dataBytes: 0, dataFreeBytes: 0 }
   const gauges = { inFlight: 0, memoryBytes: 0, hintsPending: 0, hostsDown: 0, ...disk }
-  return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
+  return {
+    atMs,
+    gets: none,
+    writes: none,
+    loopDelays: none,
+    httpSeconds: 0,
+    background: { work: {}, held_back: {} },
+    ...counters,
+    ...gauges
+  }
 }
 
 /** @param after must be later than `before` */
@@ -131,7 +143,8 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     entered_per_second: rate(after.entered - before.entered),
     data_free_bytes: after.dataBytes > 0 ? after.dataFreeBytes : Number.NaN,
     disk_room_bytes: after.diskBytes > 0 ? after.diskRoomBytes : Number.NaN,
-    hosts_down: after.hostsDown
+    hosts_down: after.hostsDown,
+    http_utilization: rate(after.httpSeconds - before.httpSeconds)
   }
 }
 

@@ -44,6 +44,8 @@ export interface HostCheckup {
   readonly autoscaler_stuck?: string
   /** Absent until the host has run for `enteredMinutes`. Releases up to 0.7.0 leave it out. */
   readonly entered?: EnteredLoad
+  /** Utilization of the thread behind `http.port` in the last `httpSeconds`. Absent before that, and up to release 0.9.0. */
+  readonly http_utilization?: number
 }
 
 /** The requests that plain NATS and HTTP clients send to a host. */
@@ -57,6 +59,7 @@ export interface EnteredLoad {
 export const enteredMinutes = 5
 /** Fewer refusals in a minute may come from a short stall. */
 const overloadedMin = 100
+export const httpSeconds = 30
 
 /** The partition that has gone uncompared with a peer for the longest time. */
 export interface Uncompared {
@@ -187,7 +190,7 @@ async function checkupOfHost(
     ...(history?.kind === 'host-history' && overloadedIn(history)),
     uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : [],
     ...(stuck !== undefined && { autoscaler_stuck: stuck }),
-    ...(history?.kind === 'host-history' && enteredIn(history, host.threads))
+    ...(history?.kind === 'host-history' && { ...enteredIn(history, host.threads), ...httpLoadIn(history) })
   }
 }
 
@@ -197,6 +200,14 @@ export function enteredIn({ figures, interval_seconds: seconds }: HistoryShown, 
   if (rates.length < count) return {}
   const sorted = rates.map(rate => rate ?? 0).sort((a, b) => a - b)
   return { entered: { per_second: sorted[Math.floor(count / 2)]!, threads } }
+}
+
+export function httpLoadIn({ figures, interval_seconds: seconds }: HistoryShown): Pick<HostCheckup, 'http_utilization'> {
+  const count = Math.ceil(httpSeconds / seconds)
+  const shares = (figures as Partial<typeof figures>).http_utilization?.slice(-count) ?? []
+  if (shares.length < count) return {}
+  // A busy thread may report late. Its time then counts in the next interval, so only the mean is right.
+  return { http_utilization: Math.min(1, shares.reduce<number>((sum, share) => sum + (share ?? 0), 0) / count) }
 }
 
 function stuckIn({ kind, summary, children }: ActorDescription): string[] {

@@ -41,6 +41,11 @@ export function withStall(readiness: HostReadiness, stall: string | undefined): 
   return stall === undefined ? readiness : { ready: false, missing: [stall, ...readiness.missing], serves: readiness.serves }
 }
 
+/** A host that stops fails both probes while it still serves, so that load balancers turn away in time. */
+export function stoppingReadiness(host: string): HostReadiness {
+  return { ready: false, missing: [`${host} is stopping`], serves: false }
+}
+
 /** Reasons why this host cannot serve requests, regardless of other hosts. */
 function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefined): string[] {
   const self = hosts.find(({ name }) => name === host)

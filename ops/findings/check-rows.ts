@@ -206,6 +206,13 @@ export const checkRows = {
         ? [way('an admin can extend the access, and see whose it is', 'carillon user list')]
         : [way('if it is still needed, extend it', `carillon user change ${user} --expires 90d`)]
   }),
+  http_saturated: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'one thread serves http.port, and accepts few new connections while it is busy',
+    remedy:
+      'limit the connections of your proxy or pool, and send probes and monitoring to http.opsPort. For more throughput, use batches, set http.threadsPort, or add hosts: see docs/client-ports.md#a-saturated-http-thread'
+  }),
   clients_uneven: checkRow({
     severity: 'warning',
     mayRefuse: false,

@@ -8,7 +8,7 @@ import { holdAdvice, holdText } from '../cluster/deletion-holds.ts'
 import { absentNames, awayNames, hasStopped, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
-import { entryFindings } from './entry-findings.ts'
+import { entryFindings, httpFindings } from './entry-findings.ts'
 import { type Finding, ranked } from './finding.ts'
 import { found, type HealthReason, reasonFindings, reasonOf } from './health-table.ts'
 import { stallFindings } from './log-findings.ts'
@@ -91,6 +91,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup === undefined ? [] : overloadFindings(checkup)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
+    ...(checkup?.hosts ?? []).flatMap(httpFindings),
     ...entryFindings(checkup?.hosts ?? [], about.hosts, ring.replicas),
     ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),
     ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),

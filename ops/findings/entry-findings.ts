@@ -1,4 +1,4 @@
-import { type EnteredLoad, enteredMinutes, type HostCheckup } from '../cluster/checkup.ts'
+import { type EnteredLoad, enteredMinutes, type HostCheckup, httpSeconds } from '../cluster/checkup.ts'
 import type { HostShown } from '../cluster/cluster.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
@@ -10,6 +10,8 @@ const underusedBelow = 0.5
 /** If the underused hosts are a smaller part of the cluster than this, they would hardly relieve the others. */
 const reliefMin = 0.2
 const namedMax = 6
+/** From this utilization on, the turns of the HTTP thread are so long that new connections wait. */
+const saturatedFrom = 0.85
 
 type Entry = EnteredLoad & Pick<HostShown, 'name' | 'weight' | 'partitions'>
 
@@ -43,6 +45,13 @@ export function entryFindings(checkups: readonly HostCheckup[], hosts: readonly 
     what: `${percentOf(busy)} of plain NATS and HTTP requests enter at ${busy.length} of ${entries.length} hosts`,
     why: `in the last ${enteredMinutes} minutes, most went to ${listOf(busy)}, and few to ${listOf(underused)}`
   })
+}
+
+/** Whether more HTTP requests enter at a host than its one thread for them can serve. */
+export function httpFindings({ host, http_utilization: share = 0 }: HostCheckup): Finding[] {
+  if (share < saturatedFrom) return []
+  const why = `it was utilized to ${Math.round(100 * share)} % in the last ${httpSeconds} s`
+  return found('http_saturated', { what: 'the HTTP thread is saturated', why, hosts: [host] })
 }
 
 function rateOf(entry: Entry): number {

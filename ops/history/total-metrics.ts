@@ -44,6 +44,7 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     overloaded: refusals(code => code === overload) + unseen,
     crashes: sum('actor_crashes_total'),
     cpuSeconds: sum('cpu_seconds_total'),
+    httpSeconds: sum('utilized_seconds_total', ({ thread }) => thread === 'api'),
     loopDelays: buckets('event_loop_delay_seconds'),
     inFlight: sum('requests_in_flight'),
     memoryBytes: sum('memory_bytes'),

@@ -173,6 +173,7 @@ t.test(
       ['--zones r1', /1 zone for 2 hosts/],
       ['--zones r1,r/2', /Expected names/],
       ['--http-port 7420', /--http-port and --nats-port are both 7420/],
+      ['--ops-port 7070', /--http-port and --ops-port are both 7070/],
       ['--route-port 0', /from 1 to 65535/]
     ] as const) {
       const refused = new TestTerminal()
@@ -186,6 +187,7 @@ t.test(
     const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
     const ports = {
       httpPort: 8000,
+      opsPort: 8101,
       natsPort: 8100,
       linksPort: 8200,
       routePort: 8300,
@@ -203,6 +205,21 @@ t.test(
     t.same([text('admin.token'), text('a/token'), modeOf(join(folder, 'admin.token'))], [terminal.out, terminal.out, 0o600])
   }
 )
+
+t.test('carillon init: the port for operations → 100 above HTTP, or the next free one', { skip: unless('openssl') }, async t => {
+  for (const [words, opsPort] of [
+    ['--days 1', 7170],
+    ['--http-port 7170', 7270],
+    ['--http-port 7450', 7584],
+    ['--http-port 65500', 7170],
+    ['--ops-port 9000', 9000],
+    ['--ops-port 0 --monitor-port 0', 0]
+  ] as const) {
+    const folder = join(temporaryDirectory(t), 'cluster')
+    t.equal(await run(new TestTerminal(), 'init', folder, '--hosts', 'a.example', ...words.split(' ')), 0)
+    t.equal(settingsOf({}, readFileSync(join(folder, 'a', 'carillon.yaml'), 'utf8')).opsPort, opsPort, words)
+  }
+})
 
 t.test(
   'carillon init: three hosts in two zones → the placement is teams, so that they form when a third zone joins',

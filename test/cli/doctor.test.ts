@@ -118,6 +118,8 @@ const day = 86_400
 const crash = { at: '2026-06-01T11:50:00Z', error: 'no room\n  at put', message_kind: null }
 const restarted = [{ name: 'vnode-3', thread: 'a.data-0', restarts: 5, last_crash: crash }]
 const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
+  ['an HTTP thread is busy', { checkups: { b: { http_utilization: 0.8 } } }, []],
+  ['an HTTP thread is saturated', { checkups: { b: { http_utilization: 0.9 } } }, ['warning http_saturated b']],
   ['a host is down', { hosts: { b: { state: 'down' } } }, ['problem host_away b', 'problem quorum_at_risk']],
   [
     'two hosts are down',

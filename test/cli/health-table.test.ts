@@ -169,6 +169,7 @@ const hints = [{ target: 'b', pending: 1, oldest_ms: 900_000 }]
 const troubles: Readonly<Record<string, Trouble>> = {
   'an overloaded host': { checkups: [{ overloaded: 500 }] },
   'a host without clients': { checkups: [900, 900, 900, 0].map(rate => ({ entered: { per_second: rate, threads: 1 } })) },
+  'a flood over HTTP': { checkups: [{ http_utilization: 0.97 }] },
   mild: {
     hosts: [{ zones_expected: ['east'] }, { zone: 'east' }, { version: '1.1.0' }, { state: 'joining', waiting: true }],
     machines: [

@@ -83,6 +83,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
         'port_taken',
         /\(data thread 1, linksPort\) is also that of NATS, natsPort$/
       ],
+      [{ ...other, data: join(data, 'x'), opsPort: port }, 'port_taken', /\(HTTP for operations, opsPort\) is taken/],
       [
         { ...other, data: join(data, 'x'), httpThreadsPort: port },
         'port_taken',

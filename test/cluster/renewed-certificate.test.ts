@@ -30,6 +30,7 @@ t.test(
     const [token, clusterSecret] = [randomBytes(24).toString('hex'), randomBytes(24).toString('hex')]
     const gatewayPort = (await freeBasePort()) + 1
     const httpThreadsPort = gatewayPort + 1
+    const opsPort = gatewayPort + 2
     const hosts = await startHosts(
       t,
       addresses.map((bind, index) => ({
@@ -38,6 +39,7 @@ t.test(
         clusterSecret,
         gatewayPort,
         httpThreadsPort,
+        opsPort,
         tlsClients: 'certificate' as const,
         ...files[index]!.settings
       }))
@@ -47,6 +49,7 @@ t.test(
       return Promise.all([
         serialAt(host.http, false, caller),
         serialAt(`${addresses[index]}:${httpThreadsPort}`, false, caller),
+        serialAt(`${addresses[index]}:${opsPort}`, false, caller),
         serialAt(host.nats, true, caller),
         serialAt(host.route, false, caller),
         serialAt(gateway, false, caller)
@@ -80,7 +83,7 @@ t.test(
         new Set([serialOf(before[index]!.cert)]),
         `${host.name} with both authorities`
       )
-      t.equal((await shown(host, index, { ...fresh, ca: old.ca })).length, 5, 'callers of both authorities are accepted')
+      t.equal((await shown(host, index, { ...fresh, ca: old.ca })).length, 6, 'callers of both authorities are accepted')
     }
     await renew((each, index) => each.replace('cert', after[index]!.cert))
     t.equal((await shown(hosts[0]!, 0, old))[0], serialOf(old.cert), 'a certificate without its key is not used')

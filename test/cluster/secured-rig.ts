@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { request } from 'node:https'
+import { type Agent, request } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
@@ -85,15 +85,17 @@ export function askTls(
     readonly body?: string
     readonly cert?: string
     readonly key?: string
+    /** Default: a connection of its own. */
+    readonly agent?: Agent
   } = {}
 ): Promise<Answer> {
-  const { ca, token, method = 'GET', body, cert, key } = how
+  const { ca, token, method = 'GET', body, cert, key, agent = false } = how
   return new Promise((resolve, reject) => {
     const headers = {
       ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
       ...(body === undefined ? {} : { 'content-type': 'application/json' })
     }
-    const sent = request(url, { method, headers, ca, cert, key, agent: false, timeout: 10_000 }, response => {
+    const sent = request(url, { method, headers, ca, cert, key, agent, timeout: 10_000 }, response => {
       const chunks: Buffer[] = []
       response.on('data', (chunk: Buffer) => chunks.push(chunk))
       response.on('end', () => resolve({ status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString() }))

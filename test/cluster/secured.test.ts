@@ -167,23 +167,26 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
   const logged: string[] = []
   const keep = (fields: object, text: string): void => void logged.push(`${text} ${JSON.stringify(fields)}`)
   const log = { debug: keep, info: keep, warn: keep, error: keep }
-  const options = { bind: '127.0.0.2', ...secured.optionsOf('127.0.0.2'), monitorPort, logLevel: 'debug', log } as const
+  const opsPort = monitorPort + 1
+  const options = { bind: '127.0.0.2', ...secured.optionsOf('127.0.0.2'), monitorPort, opsPort, logLevel: 'debug', log } as const
   const [host] = await startHosts(t, [options])
   if (host === undefined) throw new Error('no host')
-  t.equal((await askTls(`${host.http}/healthz`, { ca })).status, 200)
-  t.same(Object.keys(JSON.parse((await askTls(`${host.http}/healthz?ready`, { ca })).body)), ['status'], 'no details')
-  for (const path of ['/', '/readyz', '/metrics', '/docs/json', '/openapi.json', '/api/v1/cluster', '/api/v1/store/k']) {
-    for (const method of ['GET', 'PUT', 'POST', 'DELETE']) {
-      t.equal((await askTls(host.http + path, { ca, method })).status, 401, `${method} ${path}`)
-      t.equal(
-        (await askTls(host.http + path, { ca, method, token: strangers.token })).status,
-        401,
-        `${method} ${path}, with a wrong token`
-      )
+  for (const http of [host.http, `https://127.0.0.2:${opsPort}`]) {
+    t.equal((await askTls(`${http}/healthz`, { ca })).status, 200)
+    t.same(Object.keys(JSON.parse((await askTls(`${http}/healthz?ready`, { ca })).body)), ['status'], 'no details')
+    for (const path of ['/', '/readyz', '/metrics', '/docs/json', '/openapi.json', '/api/v1/cluster', '/api/v1/store/k']) {
+      for (const method of ['GET', 'PUT', 'POST', 'DELETE']) {
+        t.equal((await askTls(http + path, { ca, method })).status, 401, `${method} ${path}`)
+        t.equal(
+          (await askTls(http + path, { ca, method, token: strangers.token })).status,
+          401,
+          `${method} ${path}, with a wrong token`
+        )
+      }
     }
+    await t.rejects(askTls(`${http}/healthz`, { ca: strangers.ca }), 'another authority')
+    await t.rejects(fetch(http.replace('https', 'http') + '/healthz'), 'no TLS')
   }
-  await t.rejects(askTls(`${host.http}/healthz`, { ca: strangers.ca }), 'another authority')
-  await t.rejects(fetch(host.http.replace('https', 'http') + '/healthz'), 'no TLS')
 
   const login = { servers: host.nats, reconnect: false, ...natsTls({ ca }, host.nats) }
   await t.rejects(connectNats(login), /authorization/i)
@@ -210,7 +213,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
 
   // Whatever else the host listens on: found by the system, so that no new port is forgotten.
   const ports = hasProc ? [process.pid, ...ownChildren()].flatMap(openPortsOf) : []
-  t.ok(!hasProc || ports.length >= 6, 'HTTP, NATS, direct links, routes, the monitor, and subscriptions of events')
+  t.ok(!hasProc || ports.length >= 7, 'HTTP, operations, NATS, direct links, routes, the monitor, and subscriptions of events')
   const check = async (port: OpenPort): Promise<void> => {
     const where = `${port.address}:${port.port}`
     t.notMatch(await saidTo('GET /varz HTTP/1.1\r\nHost: x\r\n\r\n', port), / 200 /, where)
@@ -246,12 +249,16 @@ t.test('a host that requires client certificates → HTTP and NATS refuse client
   const { ca, token } = secured
   // Clients learn it from the ring.
   const httpPort = (await freeBasePort()) + 1
-  const options = { bind: '127.0.0.2', httpPort, ...secured.optionsOf('127.0.0.2'), tlsClients: 'certificate' } as const
+  const opsPort = httpPort + 1
+  const options = { bind: '127.0.0.2', httpPort, opsPort, ...secured.optionsOf('127.0.0.2'), tlsClients: 'certificate' } as const
   const [host] = await startHosts(t, [options])
   const { cert, key } = secured.certificateOf('client.example')
-  await t.rejects(askTls(`${host!.http}/healthz`, { ca }))
-  t.equal((await askTls(`${host!.http}/healthz`, { ca, cert, key })).status, 200)
-  t.equal((await askTls(`${host!.http}/readyz`, { ca, cert, key })).status, 401, 'the token is still required')
+  for (const http of [host!.http, `https://127.0.0.2:${opsPort}`]) {
+    await t.rejects(askTls(`${http}/healthz`, { ca }))
+    t.equal((await askTls(`${http}/healthz`, { ca, cert, key })).status, 200)
+    t.equal((await askTls(`${http}/readyz`, { ca, cert, key })).status, 401, 'the token is still required')
+  }
+
   const login = { servers: host!.nats, token, connectTimeoutMs: timeoutMs, timeoutMs }
   await rejectsWith(t, connect({ ...login, tls: { ca } }), { code: 'unavailable' })
   const store = await connect({ ...login, tls: { ca, cert, key } })

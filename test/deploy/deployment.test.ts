@@ -38,9 +38,9 @@ t.test('Compose files → valid, and their settings, secrets, volumes and ports 
     t.ok(volume in compose['volumes'] && mount === own.data && !volumes.has(volume), `${name}: a volume of its own`)
     volumes.add(volume)
     const inside = service['ports'].map((each: string) => Number(each.split(':').at(-1)))
-    t.same(inside, [own.httpPort, own.natsPort], 'routes are not published')
+    t.same(inside, [own.httpPort, own.opsPort, own.natsPort], 'routes are not published')
     t.ok(service['ports'].every((each: string) => each.startsWith('127.0.0.1:')))
-    t.match(service['healthcheck'].test[3], new RegExp(`:${own.httpPort}/healthz\\?ready`))
+    t.match(service['healthcheck'].test[3], new RegExp(`:${own.opsPort}/healthz\\?ready`))
   }
   t.equal(
     settingsOf({

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { enteredRequests } from '../../api/entered-requests.ts'
-import { enteredIn, overloadedIn } from '../../ops/cluster/checkup.ts'
+import { utilizationMetric } from '../../deploy/scale/utilization.ts'
+import { enteredIn, httpLoadIn, overloadedIn } from '../../ops/cluster/checkup.ts'
 import { HostHistory } from '../../ops/history/host-history.ts'
 import { totalsOf } from '../../ops/history/total-metrics.ts'
 import type { HistoryFigure, IntervalFigures } from '../../model/history/host-totals.ts'
@@ -72,6 +73,21 @@ t.test('history: requests in three intervals → rates and latencies of each, an
   t.equal(Math.round(countOf(shown, 'gets_per_second')), 71)
   t.equal(history.shown(1).times.length, 1)
   t.equal(history.shown(1).times[0], shown.times[2])
+})
+
+t.test('history: the api thread is utilized → its mean of the last 30 s, also if it reports late', async t => {
+  const { history, metrics, pass } = rig()
+  const shareAfter = async (...utilizedSeconds: number[]) => {
+    for (const seconds of utilizedSeconds) {
+      metrics.counter(utilizationMetric, '', { thread: 'api' }).add(seconds)
+      metrics.counter(utilizationMetric, '', { thread: 'data' }).add(10)
+      await pass(intervalMs)
+    }
+    return httpLoadIn(history.shown(limits.historySamplesMax)).http_utilization
+  }
+  t.equal(await shareAfter(10, 10), undefined)
+  t.equal(await shareAfter(10, 0, 20), 1)
+  t.equal(await shareAfter(5, 5, 5), 0.5)
 })
 
 t.test('history: requests enter over NATS and HTTP → their usual rate after five minutes, whatever a burst adds', async t => {

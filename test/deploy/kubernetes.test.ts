@@ -67,7 +67,9 @@ t.test('Kubernetes manifests → valid, and their names, ports, probes and setti
   t.equal(own.threads, Number(host['resources'].limits.cpu) - 1, 'one data thread for each core but one')
   const ports = Object.fromEntries(host['ports'].map((each: Tree) => [each['name'], each['containerPort']]))
   const links = Object.fromEntries(Array.from({ length: own.threads }, (_, index) => [`link-${index}`, 7520 + index]))
-  t.same(ports, { http: own.httpPort, nats: own.natsPort, route: own.routePort, ...links }, 'without the port of the monitor')
+  const doors = { http: own.httpPort, ops: own.opsPort, nats: own.natsPort, route: own.routePort }
+  t.same(ports, { ...doors, ...links }, 'without the port of the monitor')
+  for (const probe of ['startupProbe', 'livenessProbe', 'readinessProbe']) t.equal(host[probe].httpGet.port, 'ops', probe)
   for (const service of [headless, ofKind('Service', 'carillon-clients')])
     for (const each of service['spec'].ports)
       t.equal(ports[each.targetPort], each.port, `${service['metadata'].name}: ${each.name}`)
@@ -85,7 +87,7 @@ t.test('Kubernetes manifests → valid, and their names, ports, probes and setti
   for (const file of [own.tlsCa, own.tlsCert, own.tlsKey]) t.equal(dirname(file), mounts.get('tls'))
   t.ok(own.data.startsWith(`${mounts.get('data')}/`), 'the data is on the volume')
   t.equal(variables['CARILLON_CONFIG'], pod()['initContainers'][0].command[2])
-  t.ok(pod()['terminationGracePeriodSeconds'] > Number(host['lifecycle'].preStop.exec.command[1]) + patience.stopMs / 1_000)
+  t.ok(pod()['terminationGracePeriodSeconds'] > (own.httpDrainMs + patience.stopMs) / 1_000)
 })
 
 t.test('Kubernetes probes: a host that requires a token → their paths answer without it', async t => {

@@ -28,7 +28,7 @@ spec:
       automountServiceAccountToken: false
       # A service named carillon would set environment variables with the prefix of our settings.
       enableServiceLinks: false
-      # After preStop, a host needs seconds to stop. Killing it loses no data, but makes the next start slower.
+      # After its drain, a host needs seconds to stop. Killing it loses no data, but makes the next start slower.
       terminationGracePeriodSeconds: 190
       securityContext:
         runAsNonRoot: true
@@ -98,6 +98,10 @@ spec:
             # A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
             - { name: CARILLON_HEAL_AFTER_MS, value: "1800000" }
             - { name: CARILLON_BIND, value: 0.0.0.0 }
+            # The probes below use this port, so that an overload of applications does not make every pod unready.
+            - { name: CARILLON_OPS_PORT, value: "7170" }
+            # A pod that is deleted keeps serving until no new clients are sent to it.
+            - { name: CARILLON_HTTP_DRAIN_MS, value: "7000" }
             - { name: CARILLON_CONFIG, value: /run/carillon/settings/carillon.yaml }
             - { name: CARILLON_DATA, value: /var/lib/carillon/host }
             # One less than the CPU limit below. The rest is for nats-server, the HTTP door and repair.
@@ -109,6 +113,7 @@ spec:
             - { name: CARILLON_TLS_KEY, value: /run/carillon/tls/tls.key }
           ports:
             - { name: http, containerPort: 7070 }
+            - { name: ops, containerPort: 7170 }
             - { name: nats, containerPort: 7420 }
             - { name: route, containerPort: 7620 }
             # Direct links, one for each data thread.
@@ -117,27 +122,22 @@ spec:
             - { name: link-2, containerPort: 7522 }
           # Twelve hours, because the first start from a snapshot reads the whole table. A start that fails exits by itself.
           startupProbe:
-            httpGet: { path: /healthz, port: http, scheme: HTTPS }
+            httpGet: { path: /healthz, port: ops, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 8640
           livenessProbe:
-            httpGet: { path: /healthz, port: http, scheme: HTTPS }
+            httpGet: { path: /healthz, port: ops, scheme: HTTPS }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Checks only whether this pod can serve requests. /readyz also requires a quorum: without one, no pod would remain for reads that need fewer
           # replicas, and clients would not learn why other requests are refused.
           readinessProbe:
-            httpGet: { path: "/healthz?ready", port: http, scheme: HTTPS }
+            httpGet: { path: "/healthz?ready", port: ops, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
-          lifecycle:
-            preStop:
-              exec:
-                # Wait until no new clients are sent to this pod.
-                command: [sleep, "5"]
           securityContext: *closed
           resources:
             requests: { cpu: "1", memory: 1Gi }

@@ -15,6 +15,7 @@ spec:
               app.kubernetes.io/name: carillon
       ports:
         - { protocol: TCP, port: http }
+        - { protocol: TCP, port: ops }
         - { protocol: TCP, port: nats }
         - { protocol: TCP, port: route }
         # Direct links, one port for each data thread.
@@ -27,6 +28,7 @@ spec:
               carillon.client: "true"
       ports:
         - { protocol: TCP, port: http }
+        - { protocol: TCP, port: ops }
         - { protocol: TCP, port: nats }
         - { protocol: TCP, port: link-0 }
         - { protocol: TCP, port: link-1 }

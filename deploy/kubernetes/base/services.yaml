@@ -12,6 +12,7 @@ spec:
     app.kubernetes.io/name: carillon
   ports:
     - { name: http, port: 7070, targetPort: http }
+    - { name: ops, port: 7170, targetPort: ops }
     - { name: nats, port: 7420, targetPort: nats }
     - { name: route, port: 7620, targetPort: route }
 ---

@@ -76,7 +76,6 @@ export const container: Schema = object(
     startupProbe: probe,
     livenessProbe: probe,
     readinessProbe: probe,
-    lifecycle: object({ preStop: object({ exec: object({ command: listOf(someText) }, 'command') }, 'exec') }),
     securityContext: containerSecurity,
     resources: object({ requests: amounts, limits: amounts }),
     volumeMounts: listOf(object({ name, mountPath: path, readOnly: yesOrNo, subPath: someText }, 'name', 'mountPath'))
