@@ -137,6 +137,13 @@ for (const perTurn of [45, 90])
     }
   )
 
+t.test('overload: hosts refuse what would wait for 100 ms → the calls that succeed are quick, despite the retries', async t => {
+  const tookMs = (await paced(busyRig(10, 100), 90, 6_000)).slice(-27_000, -9_000).filter(ms => ms !== undefined)
+  t.ok(tookMs.length > 4_500, `${tookMs.length} in 2 s, at 3,000 a second`)
+  const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
+  t.ok(medianMs < 150, `${medianMs} ms`)
+})
+
 t.test('burst: 1.5 times the capacity for 2.5 s, which can all be served in order → no call fails', async t => {
   const tookMs = await paced(busyRig(10), 45, 2_500)
   t.equal(tookMs.filter(ms => ms === undefined).length, 0)
