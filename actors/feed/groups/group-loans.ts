@@ -39,6 +39,8 @@ interface Member {
   heardMs: number
   /** Whether it waits for its first reply. */
   isNew: boolean
+  /** Whether it has asked for its last reply again. */
+  isAskingAgain: boolean
   /** Most changes in its next reply. */
   size: number
   /** Number of the reply that `loan` stands for, of the one that its last request confirmed, and of the last one from here. */
@@ -162,6 +164,16 @@ export class GroupLoans {
   }
 
   /**
+   * Whether a member has had later replies since it sent this request for changes, which may have waited at a frozen host. A request
+   * without keys may instead come from a consumer that has started over under the same name.
+   */
+  isOutdated({ member: name, seen, report }: FeedShare): boolean {
+    const member = this.#members.get(name)
+    if (member === undefined || member.number !== member.lastNumber || report?.keys === undefined) return false
+    return seen !== member.number && seen !== member.confirmed
+  }
+
+  /**
    * Sets the end of the wait for the awaited members, once the earlier host is certain to stop.
    * @param hostEndsMs when that host's lease has ended @param membersEndMs when the leases that it has granted have ended
    */
@@ -176,12 +188,18 @@ export class GroupLoans {
   }
 
   /**
-   * Handles a member's request for changes, which ends its loan.
+   * Handles a member's request for changes, which ends its loan. If it is a copy of the request before, the reply may or may not
+   * have arrived. So the loan stays, and the member gets the same reply again.
    * @returns whether the member has worked on keys that it did not hold. The record must be stored before it gets a reply.
    */
   asks(share: FeedShare): boolean {
     const { report = { handled: wholeReply, hasFailed: false } } = share
-    return this.#endLoan(share, report, !report.hasFailed)
+    const member = this.#members.get(share.member)
+    if (member === undefined || report.keys === undefined || !isBeforeLastReply(share, member))
+      return this.#endLoan(share, report, !report.hasFailed)
+    member.isAskingAgain = true
+    member.heardMs = this.#ports.now()
+    return false
   }
 
   /** Removes a member. What it has not handled can go to the others at once. */
@@ -237,29 +255,25 @@ export class GroupLoans {
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
-    return member.isNew || hasNotice(member.due) || (this.#gap === undefined && this.#backlog.lendable > 0)
+    return (
+      member.isNew || member.isAskingAgain || hasNotice(member.due) || (this.#gap === undefined && this.#backlog.lendable > 0)
+    )
   }
 
   /** The next reply to a member that has asked. @param asking number of members that wait, which get equal shares */
   give(name: string, asking: number): ChangesPulled {
     const member = this.#members.get(name)
-    assert(member?.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
-    const notices = member.due
-    member.due = {}
-    const isLending = this.#gap === undefined && !hasNotice(notices)
-    const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
+    assert(member !== undefined, 'only a member gets changes')
     member.heardMs = this.#ports.now()
-    member.loan = loanOf('held', lent, 0, member.heardMs, notices)
-    member.lastNumber += member.isOvertaken ? 2 : 1
-    member.number = member.lastNumber
-    member.isOvertaken = false
-    if (lent.length > 0) this.#noteWork(member)
-    member.isNew = false
-    const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
+    if (member.isAskingAgain) for (const delivery of member.loan.open) delivery.isRepeated = true
+    else this.#lend(member, asking)
+    member.isNew = member.isAskingAgain = false
+    const { loan, number } = member
     const { position } = this
-    const { number } = member
-    const isCurrent = notices.current !== undefined
-    return { kind: 'changes-pulled', gap: notices.gap?.text, changes, isCurrent, position, positionWithin: position, number }
+    const changes = loan.open.map(delivery => this.#backlog.changeOf(delivery))
+    const { gap, current } = loan.notices
+    const isCurrent = current !== undefined
+    return { kind: 'changes-pulled', gap: gap?.text, changes, isCurrent, position, positionWithin: position, number }
   }
 
   /** See `GroupBacklog.skip`. */
@@ -287,6 +301,19 @@ export class GroupLoans {
     }
     this.#backlog.tick()
     this.#advance()
+  }
+
+  #lend(member: Member, asking: number): void {
+    assert(member.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
+    const notices = member.due
+    member.due = {}
+    const isLending = this.#gap === undefined && !hasNotice(notices)
+    const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
+    member.loan = loanOf('held', lent, 0, member.heardMs, notices)
+    member.lastNumber += member.isOvertaken ? 2 : 1
+    member.number = member.lastNumber
+    member.isOvertaken = false
+    if (lent.length > 0) this.#noteWork(member)
   }
 
   /**
@@ -320,6 +347,7 @@ export class GroupLoans {
   #endLoan(share: FeedShare, report: MemberReport, hasNoted: boolean): boolean {
     const { member: name, seen: lastReply, workMs = workMsDefault } = share
     const member = this.#hear(name)
+    member.isAskingAgain = false
     if (lastReply !== member.number) {
       this.#recall(member, report.keys === undefined)
       if (lastReply !== member.confirmed) this.#adopt(share, member, report)
@@ -394,6 +422,7 @@ function newMember(lastNumber: number, heardMs: number): Member {
   return {
     heardMs,
     isNew: true,
+    isAskingAgain: false,
     isOvertaken: false,
     size: replyGrowth,
     number: undefined,
@@ -402,6 +431,10 @@ function newMember(lastNumber: number, heardMs: number): Member {
     loan,
     due: {}
   }
+}
+
+function isBeforeLastReply({ seen }: FeedShare, { confirmed, number, lastNumber }: Member): boolean {
+  return seen === confirmed && seen !== number && number === lastNumber
 }
 
 function loanOf(state: Loan['state'], open: Delivery[], handled: number, nowMs: number, notices: Notices = {}): Loan {

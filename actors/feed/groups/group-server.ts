@@ -73,6 +73,8 @@ const heldMax = 4_096
 /** The caller of a request that has passed no door. */
 const embedder: GroupCaller = Object.freeze({ user: '', isProven: true, mayReset: true })
 const closed = fault('unavailable', 'this host no longer serves the group: ask again')
+/** Its code is not `unavailable`, since a host that has relayed the request would then take the group over. */
+const outdated = fault('overloaded', 'this member has sent a later request: if it has not, try again in a moment')
 const crowded = fault('overloaded', `${heldMax} requests already wait for the position of the group: try again in a moment`)
 
 /**
@@ -243,15 +245,16 @@ export class GroupServer {
     const { member, seen: lastReply, report, leavesAfter } = share
     const { feeds, reply } = this.#ports
     const { loans } = this.#run
+    const isRenewal = leavesAfter === undefined && report?.keeps !== undefined
+    if (leavesAfter === undefined && !isRenewal && loans.isOutdated(share)) return reply(replyTo, outdated)
     if (this.#lease.state === 'starting') this.#lease.claim()
     this.#askedMs = feeds.now()
     if (lastReply !== 0 && !loans.has(member)) this.#rollback.add(pull.since)
     if (!loans.isInStep(share)) this.#suspend(member, loans.isMember(member) ? 'read' : 'write')
     if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
-    const isRenewal = leavesAfter === undefined && report?.keeps !== undefined
-    // The member has given up on its earlier request.
     const earlier = (isRenewal ? this.#renewals : this.#waiting).get(member)?.pull
-    if (earlier !== undefined) reply(earlier.replyTo, noChanges(earlier.since, earlier.share.seen))
+    if (earlier !== undefined)
+      reply(earlier.replyTo, this.#lease.covers(member) ? noChanges(earlier.since, earlier.share.seen) : outdated)
     if (isRenewal) return void this.#renewals.set(member, { pull, isHeld: loans.renews(share, report) })
     this.#waiting.delete(member)
     if (leavesAfter === undefined) {

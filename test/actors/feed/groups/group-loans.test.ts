@@ -237,7 +237,7 @@ t.test('feed group: a reply is lost → its changes come again first, without an
   group.asks(one.share({ report }))
   group.give('one', 1)
   feed(['b1'])
-  t.same([one.ask({ report }), group.position], [['a1', 'b1'], 'p0'])
+  t.same([one.ask({ report }), group.position, one.ask({ report })], [['a1'], 'p0', ['b1']])
 })
 
 t.test('feed group: a key is skipped → only its failing change is dropped, even if the feed repeats it', async t => {
@@ -311,6 +311,23 @@ t.test(
     }
   }
 )
+
+t.test('feed group: a copy of a request arrives after its reply → the keys stay with the member, in the same reply', async t => {
+  const { group, feed, member } = rig()
+  const [busy, other] = [member('busy'), member('other')]
+  const report = keysReport([], [])
+  const joining = busy.share({ report })
+  busy.ask({ report })
+  const copy = busy.share({ report })
+  feed(['a1'])
+  t.same(busy.ask({ report }), ['a1'])
+  t.same([group.isOutdated(joining), group.isOutdated(copy)], [true, false])
+  group.asks(copy)
+  t.same([other.ask(), group.hasNews('busy')], [[], true])
+  const again = group.give('busy', 1)
+  t.same([shown(again), again.changes[0]!.isRepeated, again.number], [['a1'], true, busy.share().seen])
+  t.same([busy.ask({ report: keysReport(['a1'], []) }), group.position, group.isOutdated(copy)], [[], 'p1', true])
+})
 
 t.test('feed group: the claim is not stored yet → the wait for members has no end', async t => {
   const { group, pass } = rig({ awaited: ['dead'] })
