@@ -237,7 +237,7 @@ t.test('feed group: a reply is lost → its changes come again first, without an
   group.asks(one.share({ report }))
   group.give('one', 1)
   feed(['b1'])
-  t.same([one.ask({ report }), group.position, one.ask({ report })], [['a1'], 'p0', ['b1']])
+  t.same([one.ask({ report }), group.position, one.ask()], [['a1'], 'p0', ['b1']])
 })
 
 t.test('feed group: a key is skipped → only its failing change is dropped, even if the feed repeats it', async t => {
