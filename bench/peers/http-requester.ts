@@ -3,8 +3,7 @@ import { connect as connectTls } from 'node:tls'
 import { hostnameOf, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { OperationFailure, type Reply, replyMsMax } from './target.ts'
 
-/** Further requests wait for a free connection. The load limits their number. */
-const connectionsMax = 512
+const connectionsDefault = 512
 const checkMs = 500
 const nothing: Buffer = Buffer.alloc(0)
 
@@ -33,14 +32,19 @@ export class HttpRequester {
   readonly #url: URL
   readonly #tls: TlsMaterial | undefined
   readonly #headers: string
+  readonly #connectionsMax: number
   readonly #connections = new Set<Connection>()
   #idle: Connection[] = []
   readonly #waiting: Request[] = []
   readonly #check = setInterval(() => this.#endLate(), checkMs).unref()
   #isClosed = false
 
-  /** @param headers lines for every request, each with its line break */
-  constructor(url: string, headers = '', tls?: TlsMaterial) {
+  /**
+   * @param headers lines for every request, each with its line break
+   * @param connectionsMax further requests wait for a free connection; the load limits their number
+   */
+  constructor(url: string, headers = '', tls?: TlsMaterial, connectionsMax = connectionsDefault) {
+    this.#connectionsMax = connectionsMax
     this.#url = new URL(url)
     this.#tls = tls
     this.#headers = `Host: ${this.#url.host}\r\n${headers}`
@@ -69,7 +73,7 @@ export class HttpRequester {
   #sendNext(): void {
     if (this.#isClosed) for (const { reject } of this.#waiting.splice(0)) reject(closed(''))
     if (this.#waiting.length === 0) return
-    const connection = this.#idle.pop() ?? (this.#connections.size < connectionsMax ? this.#open() : undefined)
+    const connection = this.#idle.pop() ?? (this.#connections.size < this.#connectionsMax ? this.#open() : undefined)
     if (connection === undefined) return
     connection.request = this.#waiting.shift()!
     connection.socket.write(connection.request.text, 'latin1')

@@ -70,10 +70,10 @@ export class PeerProcess {
     return this.#end === undefined ? undefined : `${this.#end}: ${this.#lines.join(' | ')}`
   }
 
-  /** Stop the program cleanly, or by force if that takes longer than `stopMsMax`. */
-  async stop(): Promise<void> {
+  /** Stop the program, by force if that takes longer than `stopMsMax`. */
+  async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     if (this.#end !== undefined) return
-    this.#child.kill('SIGTERM')
+    this.#child.kill(signal)
     const force = setTimeout(() => this.#child.kill('SIGKILL'), stopMsMax)
     await this.#ended
     clearTimeout(force)

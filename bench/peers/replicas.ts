@@ -24,6 +24,10 @@ export interface PeerRecipe<T> {
 /** A started peer, as the `open` of its recipe sees it. */
 export interface RunningPeer {
   processes(): readonly TargetProcess[]
+  /** Kill one process. @param index among the commands of the recipe */
+  kill(index: number): Promise<void>
+  /** Run the command of a killed process again. */
+  restart(index: number): void
   /** Stop all processes and remove the folder. */
   stop(): Promise<void>
   /**
@@ -41,14 +45,13 @@ export interface RunningPeer {
 export async function startPeer<T>(recipe: PeerRecipe<T>, signal: AbortSignal | undefined): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     const folder = await mkdtemp(join(tmpdir(), `carillon-bench-${recipe.name}-`))
-    const processes: PeerProcess[] = []
-    const running = new Running(processes, folder, signal)
+    const running = new Running(folder, signal)
     try {
       const ports = await freePorts(recipe.ports)
-      for (const command of await recipe.commands(ports, folder)) processes.push(new PeerProcess(command, folder))
+      for (const command of await recipe.commands(ports, folder)) running.start(command)
       return await recipe.open(ports, running)
     } catch (error) {
-      const hasExited = processes.some(each => each.end !== undefined)
+      const hasExited = running.firstEnd() !== undefined
       await running.stop()
       // A process may have exited because another program took its port in the meantime: retry with other ports.
       if (!hasExited || attempt === attemptsMax || signal?.aborted === true) throw error
@@ -57,14 +60,32 @@ export async function startPeer<T>(recipe: PeerRecipe<T>, signal: AbortSignal | 
 }
 
 class Running implements RunningPeer {
-  readonly #processes: readonly PeerProcess[]
+  readonly #commands: PeerCommand[] = []
+  readonly #processes: PeerProcess[] = []
   readonly #folder: string
   readonly #signal: AbortSignal | undefined
 
-  constructor(processes: readonly PeerProcess[], folder: string, signal: AbortSignal | undefined) {
-    this.#processes = processes
+  constructor(folder: string, signal: AbortSignal | undefined) {
     this.#folder = folder
     this.#signal = signal
+  }
+
+  start(command: PeerCommand): void {
+    this.#commands.push(command)
+    this.#processes.push(new PeerProcess(command, this.#folder))
+  }
+
+  kill(index: number): Promise<void> {
+    return this.#processes[index]!.stop('SIGKILL')
+  }
+
+  restart(index: number): void {
+    this.#processes[index] = new PeerProcess(this.#commands[index]!, this.#folder)
+  }
+
+  /** How a process has ended; undefined while all run. */
+  firstEnd(): string | undefined {
+    return this.#processes.find(each => each.end !== undefined)?.end
   }
 
   processes(): readonly TargetProcess[] {
@@ -81,7 +102,7 @@ class Running implements RunningPeer {
     const endMs = performance.now() + readyMsMax
     while (performance.now() < endMs) {
       if (this.#signal?.aborted === true) throw new Error('interrupted')
-      const end = this.#processes.find(each => each.end !== undefined)?.end
+      const end = this.firstEnd()
       if (end !== undefined) throw new Error(`a process exited while the bench waited for ${what} (${end})`)
       try {
         const found = await check()

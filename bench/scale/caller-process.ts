@@ -1,4 +1,5 @@
 import { type Caller, type CallerKind, closeAll, openCallers, type Site } from './callers.ts'
+import { followOrders } from './forked-callers.ts'
 import { mixedLoad } from './mixed-load.ts'
 
 /* The callers of one cluster. They have a process of their own, so that their clocks can be as slow as those of its hosts. */
@@ -18,6 +19,4 @@ async function follow(order: CallerOrder): Promise<object> {
   return {}
 }
 
-process.on('message', (order: CallerOrder) => void follow(order).then(reply => process.send!(reply)))
-process.on('disconnect', () => process.exit())
-process.send!({})
+followOrders(follow)

@@ -12,11 +12,20 @@ import { keysOf } from '../peers/workload.ts'
 
 const bucket = 'bench'
 const noPayload = new Uint8Array(0)
+/** For each host. It is enough to fill the host's queue of connections, as a pool without a limit does. */
+export const httpConnectionsMax = 2_000
+
+/** The addresses of one host. The servers of NATS KV have only `nats`. */
+export interface Door {
+  readonly nats: string
+  readonly http?: string
+  /** For health checks. */
+  readonly ops?: string
+}
 
 /** What callers need to know of a cluster. It is plain data, so that they can run in another process. */
 export interface Site {
-  /** The servers of NATS KV have no `http`. */
-  readonly doors: readonly { readonly nats: string; readonly http?: string }[]
+  readonly doors: readonly Door[]
   readonly threads: number
   readonly keys: number
   /** The buckets of NATS KV that share the keys; undefined for Carillon. */
@@ -25,7 +34,7 @@ export interface Site {
 }
 
 /** A get of a missing key succeeds, and a set replaces whatever the key holds. */
-interface Connection {
+export interface Connection {
   get(key: string): Promise<unknown>
   set(key: string, value: Uint8Array): Promise<unknown>
   close(): Promise<unknown> | void
@@ -36,8 +45,6 @@ export interface Caller extends Connection {
   /** It picks among these at random. */
   readonly keys: readonly string[]
 }
-
-type Door = Site['doors'][number]
 
 /** One caller at each host, with 128 requests in flight for each data thread. */
 const busy = (threads: number) => ({ count: 1, inFlight: 128 * threads })
@@ -55,9 +62,8 @@ export const callerKinds = Object.freeze({
 
 export type CallerKind = keyof typeof callerKinds
 
-/** Reads `--callers`. The default is all kinds. */
-export function chosenCallers(): CallerKind[] {
-  const all = Object.keys(callerKinds)
+/** Reads `--callers`. The default is all kinds that the benchmark offers. */
+export function chosenCallers(all: readonly string[] = Object.keys(callerKinds)): CallerKind[] {
   const words = flagValue('--callers')?.split(',') ?? all
   const unknown = words.find(word => !all.includes(word))
   if (unknown !== undefined) throw new RangeError(`--callers has "${unknown}": choose among ${all.join(', ')}`)
@@ -149,7 +155,7 @@ async function openClient({ nats }: Door): Promise<Connection> {
 }
 
 function openHttp({ http }: Door): Promise<Connection> {
-  const requester = new HttpRequester(http!)
+  const requester = new HttpRequester(http!, '', undefined, httpConnectionsMax)
   const path = `/api/v1/buckets/${bucket}/keys/`
   const check = ({ status }: { readonly status: number }) => rejectFailure(status)
   const type = 'Content-Type: application/octet-stream\r\n'
@@ -160,7 +166,7 @@ function openHttp({ http }: Door): Promise<Connection> {
   })
 }
 
-/** Rejects with a bare code: in overload, the stack traces of errors would take CPU from the hosts. */
+/** Rejects with a bare code: in overload, the stack traces of errors would slow the callers down. */
 function rejectFailure(status: number): Promise<never> | undefined {
   return status < 400 || status === 404 ? undefined : Promise.reject({ code: `status_${status}` })
 }

@@ -1,4 +1,4 @@
-import { type ChildProcess, execFileSync, fork } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, constants, setPriority } from 'node:os'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -7,6 +7,7 @@ import { cpuUs } from '../targets/processes.ts'
 import type { TargetSetting } from '../targets/setting.ts'
 import type { CallerOrder } from './caller-process.ts'
 import type { CallerKind } from './callers.ts'
+import { ForkedCallers } from './forked-callers.ts'
 import type { MixedFigures } from './mixed-load.ts'
 import { dataThreadsOf, type Shape, type ShapedCluster, slowClocks, startShape } from './shaped-cluster.ts'
 
@@ -26,11 +27,11 @@ export type Totals = Readonly<Record<string, number>>
 /** A cluster with the process of its callers. */
 export class LoadedCluster {
   readonly cluster: ShapedCluster
-  readonly #callers: ChildProcess
+  readonly #callers: ForkedCallers<CallerOrder>
   /** Seconds that one second of the hosts and callers lasts. */
   readonly #slowness: number
 
-  private constructor(cluster: ShapedCluster, callers: ChildProcess, slowness: number) {
+  private constructor(cluster: ShapedCluster, callers: ForkedCallers<CallerOrder>, slowness: number) {
     this.cluster = cluster
     this.#callers = callers
     this.#slowness = slowness
@@ -42,11 +43,10 @@ export class LoadedCluster {
     const slowness = isModelled ? Math.max(1, dataThreadsOf(shape) / (hostsShareOfCores * availableParallelism())) : 1
     const variables = isModelled ? slowClocks(slowness) : {}
     const cluster = await startShape(shape, setting, variables)
-    const env = { ...process.env, ...variables }
-    const callers = fork(new URL('./caller-process.js', import.meta.url), { env, serialization: 'advanced' })
+    const callers = new ForkedCallers<CallerOrder>(new URL('./caller-process.js', import.meta.url), cluster.name, variables)
     const loaded = new LoadedCluster(cluster, callers, slowness)
     setting.atEnd(() => loaded.stop())
-    await loaded.#reply()
+    await callers.ready
     // The callers stand for many machines. With the share of one thread, most requests would wait in their process.
     for (const pid of cluster.site.pids) await lowerPriority(pid)
     // With SCHED_BATCH, a thread that wakes up does not interrupt the one that runs. See sched(7).
@@ -56,12 +56,12 @@ export class LoadedCluster {
   }
 
   async open(callers: CallerKind): Promise<void> {
-    await this.#order({ kind: 'open', site: this.cluster.site, callers })
+    await this.#callers.order({ kind: 'open', site: this.cluster.site, callers })
   }
 
   /** @param seconds by the real clock */
   load(seconds: number): Promise<MixedFigures> {
-    return this.#order({ kind: 'load', site: this.cluster.site, seconds: seconds / this.#slowness }) as Promise<MixedFigures>
+    return this.#callers.order({ kind: 'load', site: this.cluster.site, seconds: seconds / this.#slowness })
   }
 
   /** What the hosts have counted so far. Asking costs them CPU. */
@@ -77,29 +77,14 @@ export class LoadedCluster {
     return {
       cost_us: cpuUs(pids),
       api_thread_us: apiThreads.reduce((sum, stat) => sum + stat.cpuMicroseconds, 0),
-      callers_us: cpuUs([this.#callers.pid!]),
+      callers_us: cpuUs([this.#callers.pid]),
       writes: pids.reduce((sum, pid) => sum + writesOf(pid), 0)
     }
   }
 
   async stop(): Promise<void> {
-    this.#callers.kill('SIGKILL')
+    this.#callers.stop()
     await this.cluster.stop()
-  }
-
-  #order(order: CallerOrder): Promise<unknown> {
-    this.#callers.send(order)
-    return this.#reply()
-  }
-
-  #reply(): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      const ended = (): void => reject(new Error(`the callers of ${this.cluster.name} have ended: see their output above`))
-      this.#callers.once('exit', ended).once('message', reply => {
-        this.#callers.off('exit', ended)
-        resolve(reply)
-      })
-    })
   }
 }
 

@@ -1,4 +1,4 @@
-import { drive } from '../peers/load.ts'
+import { drive, type Work } from '../peers/load.ts'
 import { Recorder } from '../peers/recorder.ts'
 import { valuesOf } from '../peers/workload.ts'
 import { short } from '../targets/judgement.ts'
@@ -7,12 +7,9 @@ import { say } from '../targets/setting.ts'
 import type { Caller } from './callers.ts'
 
 const value = valuesOf(100, Math.random)
-/** At a fixed rate, a later reply counts as the failure `late`. */
-const servedMsMax = 1_000
 const warmUpSteps = 5
 
 export interface MixedFigures {
-  readonly sent: number
   readonly served: number
   readonly servedPerSecond: number
   /** CPU of all hosts and nats-servers for each served request. */
@@ -20,23 +17,25 @@ export interface MixedFigures {
   readonly errors: ReadonlyMap<string, number>
 }
 
+/** Returns a function that sends a get or a set of a random key, in turns. */
+export function mixedWork({ get, set, keys }: Caller): Work {
+  let sent = 0
+  return () => {
+    const key = keys[Math.floor(Math.random() * keys.length)]!
+    return sent++ % 2 === 0 ? get(key) : set(key, value())
+  }
+}
+
 /**
- * Sends gets and sets, half of each, and waits for their replies.
+ * Sends gets and sets, half of each. Each reply causes the next request.
  * @param pids the processes whose CPU counts
- * @param rate requests a second of all callers together; by default each reply causes the next request
  */
-export async function mixedLoad(
-  callers: readonly Caller[],
-  pids: readonly number[],
-  seconds: number,
-  rate = 0
-): Promise<MixedFigures> {
+export async function mixedLoad(callers: readonly Caller[], pids: readonly number[], seconds: number): Promise<MixedFigures> {
   const failures = new Recorder()
-  let [sent, served, elapsedMs] = [0, 0, seconds * 1_000]
+  let [served, elapsedMs] = [0, seconds * 1_000]
   const observer = {
     failed: (error: unknown, atMs: number): void => failures.failed(error, atMs),
-    succeeded(tookMs: number, atMs: number): void {
-      if (rate > 0 && tookMs > servedMsMax) return failures.failed({ code: 'late' }, atMs)
+    succeeded(_tookMs: number, atMs: number): void {
       served++
       elapsedMs = Math.max(elapsedMs, atMs)
     }
@@ -44,16 +43,12 @@ export async function mixedLoad(
   const [fromUs, endMs] = [cpuUs(pids), performance.now() + seconds * 1_000]
   // `isOver` ends the load, so that the requests still in flight count, as their CPU does.
   const isOver = (): boolean => performance.now() >= endMs
-  const loads = callers.map(({ get, set, keys, inFlight }) => {
-    const work = (): Promise<unknown> => {
-      const key = keys[Math.floor(Math.random() * keys.length)]!
-      return sent++ % 2 === 0 ? get(key) : set(key, value())
-    }
-    return drive(work, { inFlight, rate: rate / callers.length, seconds: Infinity, observer }, undefined, isOver)
-  })
+  const loads = callers.map(caller =>
+    drive(mixedWork(caller), { inFlight: caller.inFlight, rate: 0, seconds: Infinity, observer }, undefined, isOver)
+  )
   await Promise.all(loads)
   const costUs = (cpuUs(pids) - fromUs) / served
-  return { sent, served, servedPerSecond: (1_000 * served) / elapsedMs, costUs, errors: failures.errors }
+  return { served, servedPerSecond: (1_000 * served) / elapsedMs, costUs, errors: failures.errors }
 }
 
 /** Runs a load in steps while Node compiles the code. Prints the cost of each step, which shows whether it has stopped falling. */

@@ -1,5 +1,6 @@
 import { mkdirSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
+import { portsAt } from '../../deploy/host-process.ts'
 import { flagValue } from '../flag-value.ts'
 import { createBucketAndFindLeader, natsKvRecipe, natsServerPath, urlOf } from '../peers/nats-kv.ts'
 import type { NatsKvName } from '../peers/peer-names.ts'
@@ -10,7 +11,7 @@ import type { Bench } from '../question.ts'
 import { say, type TargetSetting } from '../targets/setting.ts'
 import { TargetCluster } from '../targets/target-cluster.ts'
 import { metricIn, type TargetHost } from '../targets/target-host.ts'
-import type { Site } from './callers.ts'
+import type { Door, Site } from './callers.ts'
 import type { Slowdown } from './slow-clocks.ts'
 
 const [hostsMin, hostsMax, threadsMax] = [3, 24, 16]
@@ -30,10 +31,23 @@ export function dataThreadsOf({ hosts, threads }: Shape): number {
   return hosts * threads
 }
 
+/** A host of Carillon, or a server of NATS KV. */
+export interface ShapedHost {
+  readonly door: Door
+  pids(): number[]
+  kill(): Promise<void>
+  /** Starts it again with its data, and does not wait until it is ready. */
+  restart(): void
+}
+
 /** A running cluster of either system. */
 export interface ShapedCluster extends Shape {
   readonly name: string
   readonly site: Site
+  /** The hosts that it started with, in the order of the site's doors. */
+  readonly members: readonly ShapedHost[]
+  /** Starts one more host, at most once. Only Carillon can. */
+  join?(): ShapedHost & { hasJoined(): Promise<boolean> }
   /** Sums of metrics over all hosts, each under the name that it is given here. Only Carillon has them. */
   metrics?(names: Readonly<Record<string, string>>): Promise<Record<string, number>>
   stop(): Promise<void>
@@ -108,31 +122,53 @@ export async function startShape(
 
 async function startCarillon(shape: Shape, { data, atEnd }: TargetSetting, variables: NodeJS.ProcessEnv): Promise<ShapedCluster> {
   const { threads, clusters } = shape
-  const environment = { CARILLON_THREADS: String(threads), ...variables }
-  const hosts: TargetHost[] = []
+  // These hosts have no gateways, so those ports are free for operations.
+  const environmentOf = (number: number, basePort: number): NodeJS.ProcessEnv => ({
+    CARILLON_THREADS: String(threads),
+    CARILLON_OPS_PORT: String(portsAt(basePort, number).gatewayPort),
+    ...variables
+  })
+  const started: TargetCluster[] = []
+  const allHosts = (): TargetHost[] => started.flatMap(cluster => cluster.hosts)
   // The data is not needed again, and with slow clocks a clean stop would take long.
-  const stop = async (): Promise<void> => void (await Promise.all(hosts.map(host => host.stop('SIGKILL'))))
+  const stop = async (): Promise<void> => void (await Promise.all(allHosts().map(host => host.stop('SIGKILL'))))
   atEnd(stop)
   mkdirSync(data, { recursive: true })
-  while (hosts.length < shape.hosts) {
+  while (started.length < clusters) {
     const folder = mkdtempSync(join(data, 'hosts-'))
-    hosts.push(...(await TargetCluster.start(folder, shape.hosts / clusters, undefined, undefined, '', environment)).hosts)
+    started.push(await TargetCluster.start(folder, shape.hosts / clusters, undefined, undefined, '', environmentOf))
   }
   return {
     ...shape,
     name: `Carillon, ${shape.hosts} hosts${threads > 1 ? ` with ${threads} threads` : ''}${clusters > 1 ? ` in ${clusters} clusters` : ''}`,
-    site: siteOf(hosts, threads, clusters),
+    site: siteOf(allHosts(), threads, clusters),
+    members: allHosts().map(memberOf),
+    join() {
+      const cluster = started[0]!
+      const host = cluster.join(undefined, { environment: environmentOf(cluster.hosts.length + 1, cluster.basePort) })
+      const hasJoined = async (): Promise<boolean> =>
+        (await cluster.hosts[0]!.cluster()).hosts.some(({ name, state }) => name === host.name && state === 'up')
+      return { ...memberOf(host), hasJoined }
+    },
     async metrics(names) {
-      const text = (await Promise.all(hosts.map(async host => (await host.ask('/metrics')).text()))).join('\n')
+      const text = (await Promise.all(allHosts().map(async host => (await host.ask('/metrics')).text()))).join('\n')
       return Object.fromEntries(Object.entries(names).map(([column, name]) => [column, metricIn(text, name)]))
     },
     stop
   }
 }
 
+function memberOf(host: TargetHost): ShapedHost {
+  return { door: doorOf(host), pids: () => host.pids, kill: () => host.stop('SIGKILL'), restart: () => host.start() }
+}
+
+function doorOf({ nats, place, ops }: TargetHost): Door {
+  return { nats, http: `http://127.0.0.1:${place.httpPort}`, ops }
+}
+
 export function siteOf(hosts: readonly TargetHost[], threads = 1, clusters = 1): Site {
   return {
-    doors: hosts.map(({ nats, place }) => ({ nats, http: `http://127.0.0.1:${place.httpPort}` })),
+    doors: hosts.map(doorOf),
     threads,
     keys: (keysPerThread * hosts.length * threads) / clusters,
     pids: hosts.flatMap(host => host.pids)
@@ -145,16 +181,23 @@ async function startKvServers(shape: Shape): Promise<ShapedCluster> {
   const buckets = Array.from({ length: shape.hosts }, (_, index) => `bench${index}`)
   const open = async (ports: readonly number[], running: RunningPeer): Promise<ShapedCluster> => {
     for (const bucket of buckets) await createBucketAndFindLeader(ports, running, bucket)
+    const doors = ports.slice(0, shape.hosts).map(port => ({ nats: urlOf(port) }))
     return {
       ...shape,
       name: `${shape.system} ${await programVersion(path)}, ${shape.hosts} servers`,
       site: {
-        doors: ports.slice(0, shape.hosts).map(port => ({ nats: urlOf(port) })),
+        doors,
         threads: 1,
         keys: keysPerThread * shape.hosts,
         kvBuckets: buckets,
         pids: running.processes().map(({ pid }) => pid)
       },
+      members: doors.map((door, index) => ({
+        door,
+        pids: () => [running.processes()[index]!.pid],
+        kill: () => running.kill(index),
+        restart: () => running.restart(index)
+      })),
       stop: () => running.stop()
     }
   }

@@ -38,9 +38,12 @@ export async function askTargets(
       if (givenData === undefined) rmSync(data, { recursive: true, force: true })
     }
   ]
-  const end = async (): Promise<void> => {
+  const runEnds = async (): Promise<void> => {
     for (let one = ends.pop(); one !== undefined; one = ends.pop()) await one()
   }
+  // After a signal the benchmark fails too, since its hosts stop. It must not exit before the last function has run.
+  let ending: Promise<void> | undefined
+  const end = (): Promise<void> => (ending ??= runEnds())
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void end().finally(() => process.exit(1)))
   try {
     await ask(question, bench =>

@@ -37,7 +37,8 @@ export class TargetCluster {
    * @param basePort first port of an earlier start with the same data; by default free ports are chosen
    * @param program `deploy/carillon.js` of another build; by default this build runs
    * @param token the cluster's token; by default it needs none
-   * @param environment more variables for the hosts; `CARILLON_THREADS` gives them more data threads
+   * @param environment more variables for the hosts; `CARILLON_THREADS` gives them more data threads. A function gets
+   * the number of each host, from 1, and the base port.
    */
   static async start(
     data: string,
@@ -45,14 +46,14 @@ export class TargetCluster {
     basePort?: number,
     program?: string,
     token = '',
-    environment: NodeJS.ProcessEnv = {}
+    environment: NodeJS.ProcessEnv | ((number: number, basePort: number) => NodeJS.ProcessEnv) = {}
   ): Promise<TargetCluster> {
     const base = basePort ?? (await claimBasePort(hosts + 1))
     const cluster = new TargetCluster(devHosts({ hosts: hosts + 1, data, basePort: base }), base, hosts, token)
     try {
-      for (const host of cluster.hosts) {
+      for (const [index, host] of cluster.hosts.entries()) {
         host.program = program ?? host.program
-        host.environment = environment
+        host.environment = typeof environment === 'function' ? environment(index + 1, base) : environment
         host.start()
       }
       await cluster.ready()

@@ -51,6 +51,11 @@ export class TargetHost {
     return `nats://127.0.0.1:${this.place.natsPort}`
   }
 
+  /** Address for probes, metrics and admin requests: the port for operations, if the host has one. */
+  get ops(): string {
+    return `http://127.0.0.1:${this.environment['CARILLON_OPS_PORT'] ?? this.place.httpPort}`
+  }
+
   start(): void {
     this.#startedMs = performance.now()
     this.#child = launchHost(this.place, {
@@ -142,8 +147,7 @@ export class TargetHost {
   /** Sends a request over HTTP, with the cluster's token unless there is another one in the headers. */
   ask(path: string, request: { method?: string; body?: string; headers?: Record<string, string> } = {}): Promise<Response> {
     const headers = { ...(this.#token === '' ? {} : { authorization: `Bearer ${this.#token}` }), ...request.headers }
-    const url = `http://127.0.0.1:${this.place.httpPort}${path}`
-    return fetch(url, { ...request, headers, signal: AbortSignal.timeout(askMsMax) })
+    return fetch(this.ops + path, { ...request, headers, signal: AbortSignal.timeout(askMsMax) })
   }
 }
 

@@ -1,5 +1,6 @@
-// test: soak, alone, seconds 600
+// test: soak, alone, seconds 900
 import t from 'tap'
+import { CpuLimits } from '../../bench/overload/cpu-limits.ts'
 import { callerKinds } from '../../bench/scale/callers.ts'
 import { answerOf } from '../../bench/targets/answer.ts'
 import { fits } from '../patterns.ts'
@@ -30,10 +31,37 @@ t.test(
   }
 )
 
-t.test('overload: three hosts → a row for each multiple, with requests that were served and written', linuxOnly, async t => {
-  const { rows } = await answerOf('overload.js', ['--quick', '--clusters', '3'])
-  t.equal(rows.length, 2)
-  for (const row of rows) t.ok(Number(row['served_percent']) > 0 && Number(row['writes_to_disk']) > 0, JSON.stringify(row))
+t.test('overload: a flood at each interface, and at NATS KV → the load and each quiet caller are served', linuxOnly, async t => {
+  const { rows } = await answerOf('overload.js', ['--quick', '--events', '1.5', '--seconds', '2'])
+  const loads = ['plain NATS', 'TypeScript client', 'HTTP'].map(name => `Carillon, 3 hosts: ${name}`)
+  t.same(
+    rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
+    [...loads, 'NATS KV VERSION, 3 servers: plain NATS'].map(load => `${load}, 1.5 times the capacity`)
+  )
+  const cores = (await CpuLimits.whyUnavailable()) === undefined ? 0.3 : 'unlimited'
+  const ofCarillon = ['quiet_client_percent', 'quiet_http_percent', 'health_percent', 'writes_to_disk']
+  for (const row of rows) {
+    t.equal(row['cores_per_host'], cores)
+    for (const column of ['served_percent', 'quiet_nats_percent', ...(row.what.startsWith('Carillon') ? ofCarillon : [])])
+      t.ok(Number(row[column]) > 0, `${column} of ${JSON.stringify(row)}`)
+  }
+})
+
+t.test('overload: hosts are killed, and one joins → both systems serve their load again', linuxOnly, async t => {
+  const flags = ['--quick', '--callers', 'nats', '--events', 'grow,kill,cold', '--steady', '0.2']
+  const { rows } = await answerOf('overload.js', flags)
+  const restarts = ['a host is down', 'the host returns', 'all hosts are killed and restarted']
+  t.same(
+    rows.map(({ what }) => what.split(', ').at(-1)),
+    [...restarts, 'a host joins in a flood', 'the flood after the join', ...restarts]
+  )
+  t.same(rows.flatMap(row => row['recovery_seconds'] ?? row['join_seconds'] ?? []).map(Number.isFinite), [
+    true,
+    true,
+    true,
+    true,
+    true
+  ])
 })
 
 t.test('much data: restarts and a join → four latencies, and about half of the pairs move', linuxOnly, async t => {
