@@ -7,8 +7,6 @@ import { type DataRoom, HighWater, keptFreeBytes } from './high-water.ts'
 const keptFromPuts = 3 / 4
 /** Replicas keep this share for deletes. It is less than moves leave, so that a move that has stopped holds up no repair. */
 const keptFromCopies = 1 / 3
-/** The records of consumer groups may use half of the room for deletes. Together they could need more than a small disk keeps. */
-const keptFromGroups = keptFromCopies / 2
 /** Other files are the cause of a full disk once they have taken this share: half of the way from the mark to `keptFromPuts`. */
 const takenByOthersMax = (1 - keptFromPuts) / 2
 
@@ -20,16 +18,9 @@ export interface HostRoom {
   blocksPuts: boolean
   /** Whether only the room for deletes is left. Its replicas then take no further values, from any sender. */
   declinesValues: boolean
-  /** Whether half of that room is used too. The records of consumer groups then grow only a little. */
-  limitsGroups: boolean
 }
 
-export const ampleRoom: Readonly<HostRoom> = Object.freeze({
-  fullShare: 0,
-  blocksPuts: false,
-  declinesValues: false,
-  limitsGroups: false
-})
+export const ampleRoom: Readonly<HostRoom> = Object.freeze({ fullShare: 0, blocksPuts: false, declinesValues: false })
 
 export interface RoomSample extends DataRoom {
   /** Bytes of the disk that are neither free nor in the host's files. */
@@ -38,12 +29,7 @@ export interface RoomSample extends DataRoom {
 
 /** Whether both allow the same writes. The share that errors quote need not be current. */
 export function allowsSame(a: Readonly<HostRoom>, b: Readonly<HostRoom>): boolean {
-  return (
-    a.fullShare > 0 === b.fullShare > 0 &&
-    a.blocksPuts === b.blocksPuts &&
-    a.declinesValues === b.declinesValues &&
-    a.limitsGroups === b.limitsGroups
-  )
+  return a.fullShare > 0 === b.fullShare > 0 && a.blocksPuts === b.blocksPuts && a.declinesValues === b.declinesValues
 }
 
 /** Turns the measurements of a disk into a `HostRoom`. */
@@ -52,7 +38,6 @@ export class RoomGauge {
   readonly #mark: HighWater
   readonly #puts: HighWater
   readonly #copies: HighWater
-  readonly #groups: HighWater
   /** What other files left to the host when the disk was last below its mark. Undefined while that is not known. */
   #spaceBytes: number | undefined
 
@@ -62,7 +47,6 @@ export class RoomGauge {
     this.#mark = new HighWater(highWater)
     this.#puts = new HighWater(highWater, keptFromPuts)
     this.#copies = new HighWater(highWater, keptFromCopies)
-    this.#groups = new HighWater(highWater, keptFromGroups)
   }
 
   measure(sample: RoomSample): Readonly<HostRoom> {
@@ -70,9 +54,7 @@ export class RoomGauge {
     const isOver = this.#mark.measure(sample)
     const isOverForPuts = this.#puts.measure(sample)
     const declinesValues = this.#copies.measure(sample)
-    const limitsGroups = this.#groups.measure(sample)
-    const isInOrder = (isOver || !isOverForPuts) && (isOverForPuts || !declinesValues) && (declinesValues || !limitsGroups)
-    assert(isInOrder, 'a disk passes its limits in order')
+    assert((isOver || !isOverForPuts) && (isOverForPuts || !declinesValues), 'a disk passes its limits in order')
     const spaceBytes = bytes - otherBytes
     if (!isOver) {
       this.#spaceBytes = spaceBytes
@@ -86,6 +68,6 @@ export class RoomGauge {
     const hasMuchData = spaceBytes - freeBytes > Math.min(otherBytes, keptBytes)
     const isOwnData =
       hasMuchData && this.#spaceBytes !== undefined && this.#spaceBytes - spaceBytes < takenByOthersMax * keptBytes
-    return { fullShare: 1 - freeBytes / bytes, blocksPuts: isOverForPuts && isOwnData, declinesValues, limitsGroups }
+    return { fullShare: 1 - freeBytes / bytes, blocksPuts: isOverForPuts && isOwnData, declinesValues }
   }
 }

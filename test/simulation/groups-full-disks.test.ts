@@ -11,7 +11,7 @@ import { treeOf } from '../../simulation/clients/client-crew.ts'
 import { fits } from '../patterns.ts'
 import { noticedMs, SmallDisks } from './small-disks-rig.ts'
 
-/** Each disk has 2,400 KB above its mark. Of these, 800 KB are kept for deletes, and groups may use 400 KB of those. */
+/** Each disk has 2,400 KB above its mark. Of these, 800 KB are kept for deletes. */
 const diskKilobytes = 12_000
 
 function rigOf(hosts: number) {
@@ -91,26 +91,6 @@ for (const hosts of [3, 5])
       t.same(consume(second!, 30_000), ['k0'], 'the stored position is after the other keys')
       t.same(consume(third!, 15_000), [])
     })
-
-t.test(
-  'groups on full disks: large records → they leave half of the room for deletes, and small ones are still stored',
-  async t => {
-    const { rig, cluster, leaveFree, store } = rigOf(3)
-    await rig.fill('b', 2)
-    leaveFree(790_000)
-    const outcomes: string[] = []
-    for (let group = 0; group < 12; group++) outcomes.push(await store(`g${group}`, 100_000))
-    t.same(outcomes, [...Array(4).fill('written'), ...Array(8).fill('storage_full')])
-    for (const { disk } of cluster.machines) t.ok(disk.freeBytes > 350_000, `${disk.freeBytes} bytes are left`)
-    t.same(
-      [await store('g0', 101_000), await store('g0', 110_000), await store('new', 8_000), await store('new', 9_000)],
-      ['written', 'storage_full', 'written', 'storage_full']
-    )
-    await rig.delete('b', 0)
-    for (const name of ['g0', 'g1', 'g2']) t.equal(await store(name, 100), 'written')
-    t.equal(await store('g4', 100_000), 'written', 'records that shrink make room for others')
-  }
-)
 
 t.test('groups on full disks: a record is replaced each second while an owner is down → no old version stays', async t => {
   const { rig, cluster, leaveFree, store } = rigOf(5)

@@ -1,6 +1,6 @@
 import { type Fault, fault } from '../../../model/fault.ts'
-import { bucketOf, isGroupKey, isPointerBucket, type Key } from '../../../model/key.ts'
-import { isProbeKey } from '../../../model/probe-key.ts'
+import { bucketOf, isPointerBucket, type Key } from '../../../model/key.ts'
+import { isInternalKey } from '../../../model/probe-key.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import { decodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
 import { defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
@@ -8,9 +8,6 @@ import { hostNamed, ownersOf, storesPromptly } from '../../ring/ring-view.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 
 /* A disk that is nearly full takes no further values, but all that removes some. See docs/decisions/0063-room.md. */
-
-/** While a disk `limitsGroups`, a group's record may grow to the next multiple of this. So all groups together gain 8 MiB at most. */
-const groupStepBytes = 8 * 1024
 
 interface RecordChange {
   readonly key: Key
@@ -22,23 +19,11 @@ interface RecordChange {
 
 /** Call it only if the disk is beyond the limit for this kind of record. @returns undefined if it is to be stored all the same */
 export function declineGrowth({ key, before, after, isAwaited }: RecordChange, context: VnodeContext): Fault | undefined {
-  if (isProbeKey(key)) return undefined
-  if (isGroupKey(key)) return declineGroupGrowth(before, after, context)
+  if (isInternalKey(key)) return undefined
   // A delete may bring a sibling that it has not seen, and jobs need their pointers to finish.
   if (isAwaited && (outlineOf(after).hasTombstone || isPointerBucket(bucketOf(key)))) return undefined
   const size = valueBytesOf(after) - (before === undefined ? 0 : valueBytesOf(before))
   return size > 0 ? decline(size, context) : undefined
-}
-
-/**
- * A group has to store its record to move or to take a member, so it may use the room for deletes. Once that gets scarce, a record
- * still has space for further members, but not for a long list of failing keys.
- */
-export function declineGroupGrowth(before: Uint8Array | undefined, after: Uint8Array, context: VnodeContext): Fault | undefined {
-  if (!context.resources.shared.room.limitsGroups) return undefined
-  const [bytesBefore, bytes] = [before === undefined ? 0 : valueBytesOf(before), valueBytesOf(after)]
-  const bytesMax = Math.max(1, Math.ceil(bytesBefore / groupStepBytes)) * groupStepBytes
-  return bytes > bytesMax ? decline(bytes - bytesBefore, context) : undefined
 }
 
 /**

@@ -2,7 +2,7 @@ import { assert } from '../../../model/assertion.ts'
 import { covers } from '../../../model/causal-context.ts'
 import { isErased } from '../../../model/deletes/erasure.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { isGroupKey, type Key } from '../../../model/key.ts'
+import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { HostRoom } from '../../../model/load/room-gauge.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
@@ -17,7 +17,7 @@ import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Replicate, VnodeReply, Write } from '../vnode-protocol.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { BusyKeys } from './busy-keys.ts'
-import { declineGroupGrowth, declineGrowth } from './declined-values.ts'
+import { declineGrowth } from './declined-values.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import {
   allowsFineSteps,
@@ -84,9 +84,6 @@ export function mint(state: WritingVnode, message: Write, context: VnodeContext)
   const draft = draftOf(state, message, before, context)
   if ('code' in draft) return refuse(replyTo, draft, context)
   if (draft.kind === 'crowded') return context.send(replyTo, draft)
-  // The coordinator has checked the room for all other keys.
-  const noRoom = state.room.limitsGroups && isGroupKey(key) && declineGroupGrowth(before, draft.siblings, context)
-  if (noRoom) return refuse(replyTo, noRoom, context)
   state.writes++
   const done = new Acknowledgement(replyTo, key, state, context, stored[durability])
   if (message.owes !== undefined) state.owed.owe(key, message.owes, draft.siblings, true, message.resolver, context)

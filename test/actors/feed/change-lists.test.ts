@@ -254,7 +254,7 @@ function underSteadyWrites(nameOf: (number: number) => string, { notes = 8_000, 
   const shared = {
     changes,
     ring: { news: { view: { partitions: 8, hosts: [] }, table: {} } },
-    room: { fullShare: 0, blocksPuts: false, declinesValues: false, limitsGroups: false },
+    room: { fullShare: 0, blocksPuts: false, declinesValues: false },
     cold: { wantsPrefetch: () => false }
   }
   const resources = { shared, settings: { defaults: { backlog } } }
