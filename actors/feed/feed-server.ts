@@ -1,5 +1,5 @@
 import { type Message, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { type Fault, fault, type FaultCode, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { excessFault } from '../../model/load/use-limits.ts'
@@ -251,7 +251,7 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     'Times that a group ignored the since of a user who may not move it'
   )
   let warnedMs = Number.NEGATIVE_INFINITY
-  let failedMs = Number.NEGATIVE_INFINITY
+  const failedMs = new Map<FaultCode, number>()
   return {
     feeds,
     history: { startedMs: context.now(), hasLeftMembers: false },
@@ -280,10 +280,10 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     records: new GroupRecords(feeds, context.host, context.thread),
     random: () => context.random(),
     reply: (to, reply) => respond(to, reply, context),
-    failed({ bucket, group }, { detail }) {
+    failed({ bucket, group }, { code, detail }) {
       failures.add()
-      const isFirst = context.now() - failedMs >= warningMs
-      failedMs = context.now()
+      const isFirst = context.now() - (failedMs.get(code) ?? Number.NEGATIVE_INFINITY) >= warningMs
+      failedMs.set(code, context.now())
       if (isFirst) context.log.warn({ bucket, group, detail }, 'the position of a group could not be read or stored')
     }
   }

@@ -178,6 +178,18 @@ t.test('groups: the quorum is lost → a running consumer is refused after the l
   t.same([running.drain(), running.unmarked], [['b'], ['a', 'b']])
 })
 
+t.test('groups: a group is removed while its host waits for a dead consumer → a new one gets changes at once', async t => {
+  const { ask, cluster, consumer, put } = clusterWithGroup(15, 1)
+  consumer('h1').pull()
+  ask('h1', { kind: 'reset-group', ...name, to: 'now' })
+  cluster.clock.advance(1_500)
+  t.equal(ask('h1', { kind: 'remove-group', ...name }).kind, 'group-changed')
+  const fresh = consumer('h1')
+  fresh.pull()
+  put('a')
+  t.same(fresh.drain(), ['a'])
+})
+
 t.test('groups: a host takes over a backlog that is longer than it reads ahead → all of it is marked as repeated', async t => {
   const { cluster, consumer, put } = clusterWithGroup(6)
   const keys = Array.from({ length: 3_000 }, (_, at) => String(at).padStart(250, 'k'))

@@ -8,6 +8,8 @@ import type { GroupPlace } from './group-records.ts'
 /** How long a member is remembered after its lease has ended. A group without members stays in memory for this long. */
 export const lateMsMax = 600_000
 const lateMembersMax = 1_024
+/** Stands in a record for the members that it has no room for. The next host waits for it in vain. */
+export const unnamedMembers = '*'
 /** Number of changes in a member's first reply. Later ones grow by this factor at most, up to `lentChangesMax`. */
 const replyGrowth = 4
 /** Unless a member asks for less, a reply has as many changes as it handles in this time, judging by its previous reply. */
@@ -29,8 +31,9 @@ interface Loan {
   readonly size: number
   /** A reply has either notices or changes. */
   readonly notices: Notices
-  /** When it began, and when `handled` last rose. */
+  /** When it began, when it was last renewed, and when `handled` last rose. */
   readonly lentMs: number
+  renewedMs: number
   progressMs: number
 }
 
@@ -94,6 +97,7 @@ export class GroupLoans {
   #gap: Notice | undefined = undefined
 
   constructor({ bucket, since, handled = [], pending = [], awaited = [], superseded = [] }: GroupStart, ports: GroupLoansPorts) {
+    assert(since !== '' || awaited.length === 0, 'a group that waits for members has a position, since its feed starts later')
     this.#ports = ports
     this.#awaited = new Map(awaited.map(name => [name, Number.NEGATIVE_INFINITY]))
     this.#superseded = new Set(superseded)
@@ -163,14 +167,13 @@ export class GroupLoans {
     return this.#members.get(member)?.number === seen
   }
 
-  /**
-   * Whether a member has had later replies since it sent this request for changes, which may have waited at a frozen host. A request
-   * without keys may instead come from a consumer that has started over under the same name.
-   */
+  /** Whether a member has had later replies since it sent this request for changes, which may have waited at a frozen host. */
   isOutdated({ member: name, seen, report }: FeedShare): boolean {
     const member = this.#members.get(name)
-    if (member === undefined || member.number !== member.lastNumber || report?.keys === undefined) return false
-    return seen !== member.number && seen !== member.confirmed
+    if (member === undefined || member.number !== member.lastNumber) return false
+    // A consumer may also start over under its old name.
+    const mayStartOver = seen === 0 && report?.keys === undefined && member.loan.open.length === 0
+    return seen !== member.number && seen !== member.confirmed && !mayStartOver
   }
 
   /**
@@ -195,8 +198,7 @@ export class GroupLoans {
   asks(share: FeedShare): boolean {
     const { report = { handled: wholeReply, hasFailed: false } } = share
     const member = this.#members.get(share.member)
-    if (member === undefined || report.keys === undefined || !isBeforeLastReply(share, member))
-      return this.#endLoan(share, report, !report.hasFailed)
+    if (member === undefined || !this.#mayHaveReply(member, share)) return this.#endLoan(share, report, !report.hasFailed)
     member.isAskingAgain = true
     member.heardMs = this.#ports.now()
     return false
@@ -217,6 +219,7 @@ export class GroupLoans {
     // A later request has overtaken this one.
     if (lastReply !== member.number) return false
     const { loan } = member
+    loan.renewedMs = member.heardMs
     if (loan.state !== 'held') this.#noteWork(member)
     this.#takeHandled(loan, report.handled)
     const isOverdue = member.heardMs - loan.progressMs >= handlerTimeoutMs
@@ -303,6 +306,11 @@ export class GroupLoans {
     this.#advance()
   }
 
+  /** Whether a request is a copy of the one before the member's last reply, and the member may still be working on that reply. */
+  #mayHaveReply({ confirmed, number, lastNumber, loan }: Member, { seen }: FeedShare): boolean {
+    return seen === confirmed && seen !== number && number === lastNumber && this.#ports.now() - loan.renewedMs < leaseMs
+  }
+
   #lend(member: Member, asking: number): void {
     assert(member.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
     const notices = member.due
@@ -382,10 +390,11 @@ export class GroupLoans {
   /** Takes over a loan from an earlier run. It still holds only if the member is awaited, since nothing was lent meanwhile. */
   #adopt({ member: name, seen: lastReply }: FeedShare, member: Member, { handled, keys }: MemberReport): void {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
-    const isHeld = this.#awaited.has(name)
+    const isNamed = this.#awaited.has(name)
+    const isHeld = isNamed || this.#awaited.has(unnamedMembers)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
-    if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
+    if (isHeld && (!isNamed || keys?.isLate === true)) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = lastReply
   }
@@ -433,12 +442,8 @@ function newMember(lastNumber: number, heardMs: number): Member {
   }
 }
 
-function isBeforeLastReply({ seen }: FeedShare, { confirmed, number, lastNumber }: Member): boolean {
-  return seen === confirmed && seen !== number && number === lastNumber
-}
-
 function loanOf(state: Loan['state'], open: Delivery[], handled: number, nowMs: number, notices: Notices = {}): Loan {
-  return { state, handled, open, size: open.length, notices, lentMs: nowMs, progressMs: nowMs }
+  return { state, handled, open, size: open.length, notices, lentMs: nowMs, renewedMs: nowMs, progressMs: nowMs }
 }
 
 function hasNotice({ gap, current }: Notices): boolean {

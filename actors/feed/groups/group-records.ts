@@ -236,5 +236,5 @@ function foundIn(bytes: Uint8Array): FoundGroup {
 }
 
 function unavailable(why: string): Fault {
-  return fault('unavailable', `the positions of groups cannot be read or stored (${why}): try again, or start the missing hosts`)
+  return fault('unavailable', `the positions of groups cannot be read or stored (${why}): try again, or run carillon doctor`)
 }

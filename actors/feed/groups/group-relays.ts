@@ -12,16 +12,10 @@ export type MemberPull = PullChanges & { readonly share: FeedShare }
 /** Time for the other host beyond the request's wait. A client allows more, so this host can still answer in its place. */
 const graceMs = 1_500
 /**
- * For this long, a host that has lost a group does not take it back from a silent host that is still up. If the two cannot reach
- * each other, they would otherwise take it in turns, and neither would ever finish waiting for the members of the other.
+ * For this long, a host that has lost a group does not take it back from a silent host that is up and has members. If the two
+ * cannot reach each other, they would otherwise take it in turns, and neither would ever finish its wait for members.
  */
 const yieldMs = 60_000
-
-interface Relay {
-  readonly to: ThreadAddress
-  readonly yieldsUntilMs: number
-  usedMs: number
-}
 
 export interface RelayPorts {
   readonly feeds: FeedPorts
@@ -33,8 +27,10 @@ export interface RelayPorts {
 /** Passes the requests of members on to the host that serves their group, so that one host at a time lends its keys. */
 export class GroupRelays {
   readonly #ports: RelayPorts
-  /** By group. An entry lasts for a lease after its last request, and while this host yields. */
-  readonly #relays = new Map<string, Relay>()
+  /** By group. An entry lasts for a lease after its last request. */
+  readonly #relays = new Map<string, { readonly to: ThreadAddress; usedMs: number }>()
+  /** By group: until when this host yields. */
+  readonly #yields = new Map<string, number>()
 
   constructor(ports: RelayPorts) {
     this.#ports = ports
@@ -43,7 +39,8 @@ export class GroupRelays {
   /** @param hasLost whether the other thread has taken the group from this one */
   add(id: string, to: ThreadAddress, hasLost: boolean): void {
     const nowMs = this.#ports.feeds.now()
-    this.#relays.set(id, { to, usedMs: nowMs, yieldsUntilMs: hasLost ? nowMs + yieldMs : nowMs })
+    this.#relays.set(id, { to, usedMs: nowMs })
+    if (hasLost) this.#yields.set(id, nowMs + yieldMs)
   }
 
   /** @returns whether another host serves the group, and gets the request */
@@ -64,22 +61,23 @@ export class GroupRelays {
     feeds.ask<ChangesPulled | Refused>(feedServerOf(relay.to), relayed, request.waitMs + graceMs, reply => {
       if (reply?.kind === 'changes-pulled') return this.#ports.reply(replyTo, { ...reply, servedBy: hostOf(relay.to) })
       if (reply !== undefined && reply.fault.code !== 'unavailable') return this.#ports.reply(replyTo, reply.fault)
-      if (reply === undefined && feeds.now() < relay.yieldsUntilMs && isServingThread(relay.to, feeds.view()))
-        return this.#ports.reply(replyTo, unreached(relay.to))
       if (this.#relays.get(id) === relay) this.#relays.delete(id)
+      // The next request reads the record again, which shows whether the other host still has members.
+      if (reply === undefined && this.#yields.has(id) && isServingThread(relay.to, feeds.view()))
+        return this.#ports.reply(replyTo, unreached(relay.to))
       this.#ports.takeOver({ ...pull, waitMs: 0 }, relay.to)
     })
     return true
   }
 
   tick(nowMs: number): void {
-    for (const [id, { usedMs, yieldsUntilMs }] of this.#relays)
-      if (nowMs >= Math.max(usedMs + leaseMs, yieldsUntilMs)) this.#relays.delete(id)
+    for (const [id, { usedMs }] of this.#relays) if (nowMs - usedMs >= leaseMs) this.#relays.delete(id)
+    for (const [id, untilMs] of this.#yields) if (untilMs <= nowMs) this.#yields.delete(id)
   }
 }
 
 function unreached(thread: ThreadAddress): Fault {
-  return fault('unavailable', `${hostOf(thread)} serves the group, but does not answer this host: try again, or ask another host`)
+  return fault('unavailable', `${hostOf(thread)} serves the group, but does not answer this host: try again in a moment`)
 }
 
 /** A degraded host keeps its groups. Its own members stay with it, so it would only take them back. */

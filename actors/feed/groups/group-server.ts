@@ -3,13 +3,13 @@ import { assert } from '../../../model/assertion.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { encodePosition } from '../../../model/feed-position.ts'
 import type { Key } from '../../../model/key.ts'
-import type { RingView } from '../../ring/ring-view.ts'
+import { hostNamed, type RingView } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from '../feed-protocol.ts'
 import { type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
 import { type Beginning, decide, type GroupFacts, isMoveDenied, ownerOf, type Use } from './group-decision.ts'
 import { GroupLease, hostLeaseMs } from './group-lease.ts'
-import { type GroupStart, lateMsMax } from './group-loans.ts'
+import { type GroupStart, lateMsMax, unnamedMembers } from './group-loans.ts'
 import type { GroupCaller, GroupOwner } from './group-owner.ts'
 import type { FailingKeySkipped, GroupName, SkipFailingKey } from './group-protocol.ts'
 import {
@@ -31,7 +31,7 @@ import { RollbackCheck } from './rollback-check.ts'
 export interface GroupPorts {
   readonly feeds: FeedPorts
   readonly records: GroupRecords
-  /** When the feed server started, and whether any of its groups has since ended while it had members. */
+  /** When the feed server started, and whether any of its groups has since ended while members could hold keys. */
   readonly history: { readonly startedMs: number; hasLeftMembers: boolean }
   random(): number
   reply(to: PullChanges['replyTo'], reply: ChangesPulled | Fault): void
@@ -65,9 +65,8 @@ interface Renewal {
 const roomCheckMs = 30_000
 /** Least time that a host waits for the members that it had before its restart. Live ones renew more often. */
 const awaitMsMin = 3_000
-/** Most members that a record names. `unnamedMembers` stands for the rest, and the next host waits for it in vain. */
+/** Most members that a record names. */
 const namedMembersMax = 1_000
-const unnamedMembers = '*'
 /** Most requests that wait for the record to be read. */
 const heldMax = 4_096
 /** The caller of a request that has passed no door. */
@@ -151,8 +150,10 @@ export class GroupServer {
     this.#syncNow()
   }
 
+  /** A host that has left the ring is about to exit, and would leave its members waiting for a reply. */
   follow(view: RingView): void {
-    this.#run.follow(view)
+    if (hostNamed(view, hostOf(this.#ports.records.thread)) === undefined) this.end()
+    else if (!this.hasEnded) this.#run.follow(view)
   }
 
   tick(nowMs: number): void {
@@ -167,7 +168,7 @@ export class GroupServer {
 
   /** @param why the reply to members that wait */
   end(why = closed): void {
-    this.#ports.history.hasLeftMembers ||= this.members > 0
+    this.#ports.history.hasLeftMembers ||= this.#run.loans.holders().length > 0
     this.#lease.end()
     this.#run.end()
     this.#rollback.end()
@@ -223,7 +224,9 @@ export class GroupServer {
     // After a restart, the leases stem from the earlier process, and the members in that process have ended.
     const isRestart = isStarting && writer === 'this' && !history.hasLeftMembers
     const ended = (isRestart && record?.localMembers) || []
-    const awaited = isStarting ? (record?.members ?? []).filter(name => !ended.includes(name)) : loans.holders()
+    const holders = isStarting ? (record?.members ?? []).filter(name => !ended.includes(name)) : loans.holders()
+    // Only a new group begins now. Any holders belong to the one that was removed.
+    const awaited = since === '' ? [] : holders
     const superseded = resetId !== undefined && resetId !== record?.generation ? awaited : []
     this.#formerEndedMs = isRestart ? history.startedMs : undefined
     this.#run.end()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hostLeaseMs } from '../../../../actors/feed/groups/group-lease.ts'
-import { GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
+import { GroupLoans, type GroupStart, unnamedMembers } from '../../../../actors/feed/groups/group-loans.ts'
 import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../../actors/feed/feed-protocol.ts'
 import { type Key, keyOfText } from '../../../../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../../../../model/versions/siblings-codec.ts'
@@ -327,6 +327,28 @@ t.test('feed group: a copy of a request arrives after its reply → the keys sta
   const again = group.give('busy', 1)
   t.same([shown(again), again.changes[0]!.isRepeated, again.number], [['a1'], true, busy.share().seen])
   t.same([busy.ask({ report: keysReport(['a1'], []) }), group.position, group.isOutdated(copy)], [[], 'p1', true])
+})
+
+t.test('feed group: copies of a request without keys → they count as a failure only once the loan could have ended', async t => {
+  const { group, feed, member, pass } = rig()
+  const busy = member('busy')
+  const joining = busy.share()
+  busy.ask()
+  const copy = busy.share()
+  feed(['a1'])
+  busy.ask()
+  t.ok(group.isOutdated(joining))
+  const replies = [0, leaseMs - 1, 1].map(ms => {
+    pass(ms)
+    group.asks(copy)
+    return shown(group.give('busy', 1))
+  })
+  t.same(replies, [['a1'], ['a1'], ['a1#2']])
+})
+
+t.test('feed group: the record has no room for the name of a member → that member keeps its key, too', async t => {
+  const { member } = rig({ awaited: [unnamedMembers] })
+  t.ok(member('unnamed', 7).renew(0, 1, { report: keysReport([], ['a1']) }))
 })
 
 t.test('feed group: the claim is not stored yet → the wait for members has no end', async t => {
