@@ -196,6 +196,8 @@ export class DevCluster {
     const flags = {
       // Without this flag, all hosts would read the same port from the environment or the configuration file.
       ...(this.linksPortOf(host) === 0 ? {} : { 'links-port': this.linksPortOf(host) }),
+      // Only the first host can listen on a port for operations from there.
+      ...(host === this.#places[0] ? {} : { 'ops-port': 0 }),
       // The ports of the links were planned for this number.
       threads: dataThreadsOf({ threads }),
       'founding-hosts': this.#options.hosts,

@@ -99,13 +99,17 @@ function portsOf(flags: Flags): Ports {
  */
 function opsPortOf(ports: Ports, given: number | undefined): number {
   const all = { ...usualPorts, ...ports }
+  const isOfLinks = (port: number): boolean => port >= all.links && port < all.links + limits.dataThreadsMax
   if (given !== undefined) {
     const other = doors.find(door => given !== 0 && all[door] === given)
     if (other !== undefined) throw new UsageError(`--${other}-port and --ops-port are both ${given}: change one of them`)
+    if (given !== 0 && isOfLinks(given))
+      throw new UsageError(
+        `--ops-port ${given} is among the ${limits.dataThreadsMax} ports from --links-port on: change one of them`
+      )
     return given
   }
-  const isTaken = (port: number): boolean =>
-    Object.values(all).includes(port) || (port >= all.links && port < all.links + limits.dataThreadsMax)
+  const isTaken = (port: number): boolean => Object.values(all).includes(port) || isOfLinks(port)
   let port = all.http + opsPortOffset
   while (port > 65_535 || isTaken(port)) port = port > 65_535 ? usualPorts.http + opsPortOffset : port + 1
   return port

@@ -28,7 +28,7 @@ USER 10001:10001
 WORKDIR /var/lib/carillon
 VOLUME /var/lib/carillon
 ENV NODE_ENV=production UV_THREADPOOL_SIZE=16 CARILLON_DATA=/var/lib/carillon
-EXPOSE 7070 7420 7620
+EXPOSE 7070 7170 7420 7620
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/tini", "--", "carillon"]
 CMD ["host"]

@@ -173,6 +173,7 @@ t.test(
       ['--zones r1', /1 zone for 2 hosts/],
       ['--zones r1,r/2', /Expected names/],
       ['--http-port 7420', /--http-port and --nats-port are both 7420/],
+      ['--ops-port 7521', /--ops-port 7521 is among the \d+ ports from --links-port on/],
       ['--ops-port 7070', /--http-port and --ops-port are both 7070/],
       ['--route-port 0', /from 1 to 65535/]
     ] as const) {

@@ -67,8 +67,8 @@ t.test('Dockerfile → its ports, variables and command are those of the product
   const host = settingsOf({})
   t.same(
     /^EXPOSE (.*)$/m.exec(text)?.[1]?.split(' ').map(Number),
-    [host.httpPort, host.natsPort, host.routePort],
-    'without the port of the monitor'
+    [host.httpPort, 7170, host.natsPort, host.routePort],
+    'with the port for operations of the supplied files, and without that of the monitor'
   )
   for (const [variable] of text.matchAll(/\bCARILLON_[A-Z_]+/g))
     t.ok(
