@@ -149,12 +149,12 @@ export function stampOfWrite(modifiedMs: number): number {
   return isStampOfTouch(modifiedMs) ? modifiedMs + stampStepMs : modifiedMs
 }
 
-/** The step between the writes of a busy last-write-wins key. It leaves room for three touches, and for 128,000 writes a second. */
+/** The least step between the writes of a busy last-write-wins key. It leaves room for three touches, and for 128,000 writes a second. */
 export const fineStepMs = 8 * stampStepMs
 
-/** The first multiple of a step that exceeds `pastMs` by at least that step. */
+/** The first multiple of a step that exceeds `pastMs` by nearly that step. The allowance keeps a few touches from doubling it. */
 export function stampAfter(pastMs: number, stepMs: number): number {
-  return (Math.ceil(pastMs / stepMs) + 1) * stepMs
+  return Math.ceil(pastMs / stepMs + 15 / 16) * stepMs
 }
 
 /** The stamp of a version after a touch: two or three steps later. */

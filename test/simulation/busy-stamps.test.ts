@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
-import { gainMsMax } from '../../actors/vnode/writes/busy-keys.ts'
+import { busyExcess } from '../../actors/vnode/writes/busy-keys.ts'
 import { keyOfText } from '../../model/key.ts'
 import { fineStepMs, newest, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -65,8 +65,14 @@ for (const [name, hosts, terms] of [
     const { burst, leadMs } = site(1)
     t.strictSame(burst(hosts, 1_500, terms), ['written'])
     const aheadMs = leadMs(hosts[0])
-    t.ok(aheadMs < 2 * gainMsMax, `${aheadMs} ms ahead`)
+    t.ok(aheadMs < 2 * busyExcess, `${aheadMs} ms ahead`)
   })
+
+t.test('busy key: the owners get short bursts in turn → its stamp stays near the clock', async t => {
+  const { burst, leadMs } = site(2)
+  for (let round = 0; round < 90; round++) burst([`h${(round % 3) + 1}`], 30)
+  t.ok(leadMs('h1') < 2 * busyExcess, `${leadMs('h1')} ms ahead`)
+})
 
 t.test('busy key: a host dies with a failed write, and returns after a delete → the key stays deleted', async t => {
   const { cluster, client, burst, pass } = site(3)
@@ -126,7 +132,7 @@ t.test('busy key: one host does not know fine steps → whole milliseconds, unti
   t.ok(leadMs('h1') > 400)
   restart(undefined)
   t.strictSame(burst(['h1'], 600), ['written'])
-  t.ok(leadMs('h1') < 2 * gainMsMax)
+  t.ok(leadMs('h1') < 2 * busyExcess)
 })
 
 t.test('busy key: a backup is restored elsewhere → the last value, with its stamp', async t => {

@@ -2,62 +2,74 @@ import type { Key } from '../../../model/key.ts'
 import { fineStepMs, stampAfter } from '../../../model/versions/siblings.ts'
 
 /**
- * How much a key's stamps may gain on the passing time before they rise in fine steps. Higher: a failed write can outrank a delete
- * that came so much later. Lower: shorter bursts get fine steps, which few missed touches can undo.
+ * A key is busy once it has had this many more writes than milliseconds. Higher: its stamps run further ahead first. Lower: shorter
+ * bursts get small steps, which fewer missed touches can undo.
  */
-export const gainMsMax = 50
-/**
- * The most that one write adds to the gain. Other owners raise a busy key's stamps too, so their steps count. But a long jump comes
- * from a clock that is ahead, and must not make a quiet key seem busy.
- */
-const gainPerWriteMsMax = 8
+export const busyExcess = 50
+/** The count stops here, so a key is quiet again 10 ms after its last write. */
+const excessMax = busyExcess + 10
+/** The step of a busy key halves each time that its stamps are this much further ahead of the clock. */
+const halvingMs = 16
 /** Keys that a vnode follows at once. It takes 1,000 writes a second to keep a key's place, so no thread can fill them all. */
 export const followedKeysMax = 256
 
+/** Two leaky buckets, which lose one write in each millisecond of monotonic time. */
 interface Pace {
-  stampMs: number
-  /** Monotonic time of that stamp. */
+  writes: number
+  deletes: number
   atMs: number
-  gainMs: number
+}
+
+export interface StampRequest {
+  /** The latest stamp that the write has to exceed. */
+  readonly pastMs: number
+  readonly wallMs: number
+  readonly isDelete: boolean
 }
 
 /**
  * Chooses the stamps of a vnode's last-write-wins writes. A write exceeds the stamp before it by a millisecond, which leaves room for
- * touches. At over 1,000 writes a second that would outrun the clock, so such a key gets fine steps.
+ * touches. At over 1,000 writes a second that would outrun the clock, so such a key gets the largest step that keeps up with it.
  *
- * A stamp that is ahead of the clock does not show that its key is busy, since clocks differ. So this compares how far the stamps
- * have risen with how much monotonic time has passed, as a leaky bucket does.
+ * A stamp that is ahead of the clock does not show that its key is busy, since clocks differ. So this counts the key's writes.
  * @see docs/decisions/0042-set-and-touch.md#busy-keys
  */
 export class BusyKeys {
   readonly #paces = new Map<Key, Pace>()
 
-  /**
-   * The stamp of a write, which counts towards the pace of its key.
-   * @param pastMs the latest stamp that it has to exceed
-   * @param nowMs monotonic time
-   */
-  takeStamp(key: Key, pastMs: number, wallMs: number, nowMs: number): number {
-    const wholeMs = stampAfter(pastMs, 1)
-    if (wholeMs <= wallMs) return wallMs
-    const pace = this.#paces.get(key) ?? this.#follow(key, pastMs, nowMs)
-    if (pace === undefined) return wholeMs
-    const gainMs = pace.gainMs - (nowMs - pace.atMs)
-    const stampMs = gainMs > gainMsMax ? Math.max(wallMs, stampAfter(pastMs, fineStepMs)) : wholeMs
-    pace.gainMs = Math.max(0, gainMs + Math.min(stampMs - pace.stampMs, gainPerWriteMsMax))
-    pace.stampMs = stampMs
-    pace.atMs = nowMs
-    return stampMs
+  follows(key: Key): boolean {
+    return this.#paces.size > 0 && this.#paces.has(key)
   }
 
-  /** @returns undefined if there is no room */
-  #follow(key: Key, stampMs: number, nowMs: number): Pace | undefined {
+  /** The stamp of a write, which counts towards the pace of its key. @param nowMs monotonic time */
+  takeStamp(key: Key, { pastMs, wallMs, isDelete }: StampRequest, nowMs: number): number {
+    const wholeMs = stampAfter(pastMs, 1)
+    if (wholeMs > wallMs) this.#follow(key, nowMs)
+    const isBusy = this.count(key, isDelete, nowMs)
+    const stepMs = Math.max(fineStepMs, 2 ** -Math.max(0, Math.ceil((pastMs - wallMs) / halvingMs)))
+    return Math.max(wallMs, isBusy ? stampAfter(pastMs, stepMs) : wholeMs)
+  }
+
+  /**
+   * Counts a write of a key that is followed. Those of other owners count too, since they raise the same stamp.
+   * @returns whether the key is busy. For a delete only deletes count, so that touches cannot undo one that ends a burst.
+   */
+  count(key: Key, isDelete: boolean, nowMs: number): boolean {
+    const pace = this.#paces.size === 0 ? undefined : this.#paces.get(key)
+    if (pace === undefined) return false
+    const after = (excess: number, added: number): number =>
+      Math.min(excessMax, Math.max(0, excess - (nowMs - pace.atMs)) + added)
+    pace.writes = after(pace.writes, 1)
+    pace.deletes = after(pace.deletes, Number(isDelete))
+    pace.atMs = nowMs
+    return (isDelete ? pace.deletes : pace.writes) > busyExcess
+  }
+
+  #follow(key: Key, nowMs: number): void {
     const paces = this.#paces
+    if (paces.has(key)) return
     if (paces.size >= followedKeysMax)
-      for (const [each, { atMs, gainMs }] of paces) if (atMs + gainMs <= nowMs) paces.delete(each)
-    if (paces.size >= followedKeysMax) return undefined
-    const pace = { stampMs, atMs: nowMs, gainMs: 0 }
-    paces.set(key, pace)
-    return pace
+      for (const [each, { atMs, writes }] of paces) if (atMs + writes <= nowMs) paces.delete(each)
+    if (paces.size < followedKeysMax) paces.set(key, { writes: 0, deletes: 0, atMs: nowMs })
   }
 }

@@ -101,7 +101,7 @@ export function mintedStampOf(message: Write, known: Siblings, busyKeys: BusyKey
   const pastMs = Math.max(heldMs, rivalMs, unknownStampOf(message, known, heldMs))
   const wallMs = Math.floor(modifiedMs)
   return allowsFineSteps(context)
-    ? busyKeys.takeStamp(key, pastMs, wallMs, context.now())
+    ? busyKeys.takeStamp(key, { pastMs, wallMs, isDelete: message.tombstone }, context.now())
     : Math.max(wallMs, stampAfter(pastMs, 1))
 }
 
@@ -110,6 +110,11 @@ function unknownStampOf({ context = emptyContext, modifiedMs }: Write, known: Si
   const seenMs = seenStampOf(withCredibleStamp(context, modifiedMs))
   // A context rounds its stamp up. If that counted each time, a busy key would still gain a millisecond with each write.
   return seenMs === 0 || (seenMs <= Math.ceil(heldMs) && descends(known.context, context)) ? -1 : seenMs
+}
+
+/** Whether a merge has brought a new last-write-wins write. A touch raises the stamp by less. */
+export function isLaterWrite(before: Uint8Array, merged: Uint8Array): boolean {
+  return soleStampOf(merged) >= soleStampOf(before) + fineStepMs
 }
 
 /** An owner of an earlier release would have each write with a fine step stamped again. */

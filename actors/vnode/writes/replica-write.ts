@@ -22,6 +22,7 @@ import { mergedBytes } from './merged-bytes.ts'
 import {
   allowsFineSteps,
   isCrowded,
+  isLaterWrite,
   mintedStampOf,
   quorumRecordOf,
   rivalStampOf,
@@ -161,6 +162,8 @@ export function replicate(state: WritingVnode, message: Replicate, context: Vnod
   const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
   if (noRoom) return refuse(message.replyTo, noRoom, context)
   state.writes++
+  if (before !== undefined && state.busyKeys.follows(key) && isLaterWrite(before, merged))
+    state.busyKeys.count(key, outline.hasTombstone, context.now())
   const newerMs = rivalStampOf(before, merged, incoming, message.resolver, allowsFineSteps(context))
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }

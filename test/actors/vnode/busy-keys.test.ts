@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { VnodeContext } from '../../../actors/vnode/shared/store-resources.ts'
 import type { Write } from '../../../actors/vnode/vnode-protocol.ts'
-import { BusyKeys, followedKeysMax, gainMsMax } from '../../../actors/vnode/writes/busy-keys.ts'
+import { BusyKeys, followedKeysMax } from '../../../actors/vnode/writes/busy-keys.ts'
 import { mintedStampOf, rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
 import { type CausalContext, withCounter } from '../../../model/causal-context.ts'
 import { keyOfText } from '../../../model/key.ts'
@@ -14,6 +14,7 @@ import fc from '../../properties.ts'
 
 const key = keyOfText('b', 'k')
 const startMs = 1_800_000_000_000
+const set = (pastMs: number, wallMs = startMs) => ({ pastMs, wallMs, isDelete: false })
 
 t.test('stamps: any pauses, touches and skew → each is a step later, and gains little on the time that has passed', async () => {
   const write = fc.tuple(fc.constantFrom(0.02, 0.02, 0.02, 0.1, 0.9, 3), fc.boolean())
@@ -24,8 +25,8 @@ t.test('stamps: any pauses, touches and skew → each is a step later, and gains
       return writes.every(([pauseMs, isTouched]) => {
         nowMs += pauseMs
         const pastMs = isTouched ? stampOfTouch({ modifiedMs: heldMs }) : heldMs
-        heldMs = keys.takeStamp(key, pastMs, startMs + Math.floor(nowMs), nowMs)
-        return heldMs >= pastMs + fineStepMs && !isStampOfTouch(heldMs) && heldMs < startMs + skewMs + nowMs + gainMsMax + 4
+        heldMs = keys.takeStamp(key, set(pastMs, startMs + Math.floor(nowMs)), nowMs)
+        return heldMs >= pastMs + fineStepMs && !isStampOfTouch(heldMs) && heldMs < startMs + skewMs + nowMs + 120
       })
     })
   )
@@ -41,17 +42,41 @@ for (const [name, pauseMs, jumpMs] of [
     const steps = new Set<number>()
     for (let nowMs = 0; nowMs < 5_000; nowMs += pauseMs) {
       const pastMs = heldMs + jumpMs
-      heldMs = keys.takeStamp(key, pastMs, startMs + nowMs, nowMs)
+      heldMs = keys.takeStamp(key, set(pastMs, startMs + nowMs), nowMs)
       steps.add(heldMs - pastMs)
     }
     t.strictSame([...steps], [1])
   })
 
+t.test('stamps: 2,000 sets a second → each step leaves room for 100 touches, and a delete takes a whole millisecond', async t => {
+  const keys = new BusyKeys()
+  let [heldMs, leastMs] = [startMs, 1]
+  for (let nowMs = 0; nowMs < 3_000; nowMs += 0.5) {
+    const stampMs = keys.takeStamp(key, set(heldMs, startMs + Math.floor(nowMs)), nowMs)
+    if (nowMs > 1_000) leastMs = Math.min(leastMs, stampMs - heldMs)
+    heldMs = stampMs
+  }
+  t.ok(leastMs >= 0.25 && leastMs < 1, `${leastMs} ms`)
+  t.ok(keys.takeStamp(key, { pastMs: heldMs, wallMs: startMs + 3_000, isDelete: true }, 3_000) - heldMs > 0.9)
+})
+
+t.test('stamps: 5,000 deletes a second → they stay near the clock, too', async t => {
+  const keys = new BusyKeys()
+  let heldMs = startMs
+  for (let nowMs = 0; nowMs < 3_000; nowMs += 0.2)
+    heldMs = keys.takeStamp(key, { pastMs: heldMs, wallMs: startMs + Math.floor(nowMs), isDelete: true }, nowMs)
+  t.ok(heldMs - startMs - 3_000 < 60)
+})
+
+t.test('stamps: a set follows a touch → it gains one millisecond, not two', async t => {
+  t.equal(new BusyKeys().takeStamp(key, set(stampOfTouch({ modifiedMs: startMs })), 0), startMs + 1)
+})
+
 t.test('stamps: more keys than a vnode follows → a busy one keeps its fine steps, and a new one is followed later', async t => {
   const keys = new BusyKeys()
   function lastStep(name: string, count: number, nowMs: number): number {
     const stamps = [startMs + 1_000]
-    for (let left = count; left > 0; left--) stamps.unshift(keys.takeStamp(keyOfText('b', name), stamps[0]!, startMs, nowMs))
+    for (let left = count; left > 0; left--) stamps.unshift(keys.takeStamp(keyOfText('b', name), set(stamps[0]!), nowMs))
     return stamps[0]! - stamps[1]!
   }
   t.equal(lastStep('busy', 100, 0), fineStepMs)
@@ -81,8 +106,8 @@ t.test(
   'stamps: a busy key is written with a context → its rounded stamp counts only if the replica lacks its version',
   async t => {
     const keys = new BusyKeys()
-    let heldMs = startMs
-    for (let count = 0; count < 100; count++) heldMs = keys.takeStamp(key, heldMs, startMs, 0)
+    let heldMs = startMs + 1_000
+    for (let count = 0; count < 100; count++) heldMs = keys.takeStamp(key, set(heldMs), 0)
     const { context, versions } = siblings([version(3, 1, { modifiedMs: heldMs })])
     const held = { context: withSeenStamp(context, heldMs), versions }
     const thread = { now: () => 0, resources: { shared: { ring: { wire: wireOfFineSteps } } } } as unknown as VnodeContext
