@@ -328,7 +328,7 @@ export class Attempts {
   #due(request: Request): void {
     if (request.state === 'ended') return
     const nowMs = this.#clock.now()
-    if (request.state === 'queued') return this.#foundNoRoom(request, nowMs)
+    if (request.state === 'queued') return this.#foundNoRoom(request)
     if (request.state === 'backing-off') return this.#requeue(request, nowMs)
     if (request.deadlineMs <= nowMs) {
       request.coordinator?.penalise(nowMs)
@@ -367,7 +367,7 @@ export class Attempts {
     if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
     while (window.canAdmit) {
       const request = window.admitNext(nowMs)
-      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request, nowMs)
+      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request)
       else this.#start(request, nowMs)
     }
     return true
@@ -400,8 +400,7 @@ export class Attempts {
     this.#admitSoon()
   }
 
-  #foundNoRoom(request: Request, nowMs: number): void {
-    request.window!.waiting.foundNoRoom(nowMs)
+  #foundNoRoom(request: Request): void {
     this.figures.refused += 1
     if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.

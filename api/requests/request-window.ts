@@ -69,7 +69,7 @@ export class RequestWindow<R extends Windowed<R>> {
 
   /** Gives a free place to the request whose turn has come: see `canAdmit`. */
   admitNext(nowMs: number): R {
-    const request = this.waiting.choose(nowMs, this.#places, this.#recentMs)
+    const request = this.waiting.choose(nowMs, this.#places, this.#held)
     this.release(request)
     this.#hold(request)
     return request

@@ -1,11 +1,22 @@
 import { limits } from '../../model/limits.ts'
 
-/** A queue that has not been empty for this long is standing. It is also the period over which answers are counted. */
-const standingMs = limits.admissionTargetMs
-/** How long an overload is considered to last after a call has found no room. */
-const overloadedMs = 1_000
+/** The period over which new calls and answers are counted. A shorter one would take uneven answers for the end of an overload. */
+const periodMs = 500
+/** A period is overloaded if it has more than this many new calls for each answer. */
+const overloadFactor = 1.1
+/** An overload is lasting after this many such periods in a row. */
+const lastingPeriods = 3
+/**
+ * After this many periods, the overload has to show again with the calls in order. A pool of workers replaces each call that is
+ * refused, so it could otherwise keep up an overload whose cause has gone.
+ */
+const overloadedPeriodsMax = 60
+/** The share of the known capacity that is left after a period with fewer answers. A short stall must hardly lower it. */
+const capacityKept = 0.95
 /** A burst is passed only while it has this many times the time left that the queue needs. */
-const slackFactor = 1.5
+const slackFactor = 3
+/** In an overload, a call keeps its place if its timeout is this many times that of the newest call. */
+const patienceFactor = 1.25
 
 /** The waiting calls that the program made in one turn of the event loop. They are neighbours in the queue. */
 interface Turn<R> {
@@ -15,6 +26,7 @@ interface Turn<R> {
 
 /** What the queue needs of a request. The queue manages the fields that can change. */
 export interface Queued<R> {
+  readonly timeoutMs: number
   readonly deadlineMs: number
   ahead: R | undefined
   behind: R | undefined
@@ -23,8 +35,9 @@ export interface Queued<R> {
 }
 
 /**
- * The calls that wait for a place in a window. They are served in order as long as all of them can be served in time, since any
- * other order would fail some that need not fail. Otherwise the newest turn goes first, so that the calls that succeed are quick.
+ * The calls that wait for a place in a window. They are served in order, since any other order fails some that need not fail.
+ * The newest turn goes first only if calls keep arriving faster than they are answered, and the queue has outgrown their timeout.
+ * A burst or a pool of workers does not meet the first condition, and a short surge does not meet the second.
  * The calls of one turn always keep their order.
  * @see Maurer: Fail at Scale (ACM Queue, 2015), adaptive LIFO; docs/decisions/0056-bursts.md
  */
@@ -34,13 +47,15 @@ export class WaitingCalls<R extends Queued<R>> {
   #last: R | undefined = undefined
   /** The turn that new calls join; undefined if it has none yet. */
   #turn: Turn<R> | undefined = undefined
-  /** Since when the queue has not been empty. */
-  #sinceMs = 0
-  #noRoomMs = Number.NEGATIVE_INFINITY
-  /** Answers in a millisecond. It follows a rise at once and a fall slowly, since a short stall is no overload. */
-  #rate = 0
   #periodStartMs = 0
+  #arrivals = 0
   #answers = 0
+  /** Answers in a millisecond: at present, and at best in the recent periods. */
+  #rate = 0
+  #capacity = 0
+  #overloadedPeriods = 0
+  /** The longest time that a new call would have needed in order, during this lasting overload; otherwise 0. */
+  #worstMs = 0
   /** Whether the last call that was chosen has passed a burst. */
   #hasPassed = false
 
@@ -49,6 +64,8 @@ export class WaitingCalls<R extends Queued<R>> {
     turn.size += 1
     request.turn = turn
     this.#link(request, this.#last, undefined, nowMs)
+    this.#measure(nowMs)
+    this.#arrivals += 1
   }
 
   addRetry(request: R, nowMs: number): void {
@@ -72,43 +89,50 @@ export class WaitingCalls<R extends Queued<R>> {
 
   /** The hosts have answered a call of the window. */
   answered(nowMs: number): void {
-    if (this.size === 0) return
     this.#answers += 1
-    if (nowMs - this.#periodStartMs < standingMs) return
-    const rate = this.#answers / (nowMs - this.#periodStartMs)
-    this.#rate = Math.max(rate, (this.#rate + rate) / 2)
-    this.#periodStartMs = nowMs
-    this.#answers = 0
-  }
-
-  /** A call has waited in vain. */
-  foundNoRoom(nowMs: number): void {
-    this.#noRoomMs = nowMs
+    this.#measure(nowMs)
   }
 
   /**
    * Chooses the call that gets the next place. The queue must not be empty.
    * @param burstMin a turn with this many waiting calls is a burst
-   * @param reserveMs the time that a call needs once it has a place
+   * @param inFlight the number of calls that have a place
    */
-  choose(nowMs: number, burstMin: number, reserveMs: number): R {
+  choose(nowMs: number, burstMin: number, inFlight: number): R {
     const oldest = this.#first!
-    if (oldest.turn === undefined || nowMs - this.#sinceMs < standingMs) return oldest
+    if (oldest.turn === undefined) return oldest
     const newest = this.#last!.turn!.first
-    if (nowMs - this.#noRoomMs < overloadedMs) return newest
+    if (this.#overloadedPeriods >= lastingPeriods && this.#capacity > 0)
+      this.#worstMs = Math.max(this.#worstMs, (this.size + inFlight) / this.#capacity)
+    if (newest.timeoutMs < this.#worstMs && oldest.timeoutMs < patienceFactor * newest.timeoutMs) return newest
     if (this.#rate === 0) return oldest
-    const neededMs = this.size / this.#rate + reserveMs
-    if (neededMs > newest.deadlineMs - nowMs) return newest
+    const neededMs = (this.size + inFlight) / this.#rate
     // New calls get only every second place, or a pool of workers would keep its own first calls waiting.
     const hasSlack = slackFactor * neededMs < oldest.deadlineMs - nowMs
     this.#hasPassed = !this.#hasPassed && hasSlack && oldest.turn.size >= burstMin
     return this.#hasPassed ? newest : oldest
   }
 
+  #measure(nowMs: number): void {
+    const elapsedMs = nowMs - this.#periodStartMs
+    if (elapsedMs >= limits.admissionTargetMs) this.#rate = this.#answers / elapsedMs
+    if (elapsedMs < periodMs) return
+    this.#capacity = Math.max(this.#rate, capacityKept * this.#capacity)
+    const isOverloaded = this.#arrivals > overloadFactor * this.#answers && this.#overloadedPeriods < overloadedPeriodsMax
+    this.#beginPeriod(isOverloaded ? this.#overloadedPeriods + 1 : 0, nowMs)
+  }
+
+  #beginPeriod(overloadedPeriods: number, nowMs: number): void {
+    this.#overloadedPeriods = overloadedPeriods
+    if (overloadedPeriods === 0) this.#worstMs = 0
+    this.#periodStartMs = nowMs
+    this.#arrivals = this.#answers = 0
+  }
+
   #link(request: R, ahead: R | undefined, behind: R | undefined, nowMs: number): void {
     if (this.size++ === 0) {
-      this.#sinceMs = this.#periodStartMs = nowMs
-      this.#answers = 0
+      this.#rate = 0
+      this.#beginPeriod(0, nowMs)
     }
     this.#join(ahead, request)
     this.#join(request, behind)

@@ -4,6 +4,7 @@ import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import type { StoreError } from '../../api/requests/errors.ts'
 import type { StoreCore, StoreCoreOptions } from '../../api/requests/store-core.ts'
+import { type Queued, WaitingCalls } from '../../api/requests/waiting-calls.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { fault } from '../../model/fault.ts'
@@ -47,15 +48,21 @@ function busyRig(perTick: number, queueMax = Number.POSITIVE_INFINITY) {
     if (message.kind === 'host-check') return undefined
     return queues.get(at)!.length >= queueMax ? full : void queues.get(at)!.push(request)
   })
+  const speed = { perTick }
   const tick = (): void => {
     for (const host of hosts)
-      for (const request of queues.get(threadAddressOf(host, 'data-0'))!.splice(0, perTick))
+      for (const request of queues.get(threadAddressOf(host, 'data-0'))!.splice(0, speed.perTick))
         cluster.reply(host, request.replyTo, acceptAll(request))
     cluster.flush()
     cluster.clock.after(10, tick)
   }
   tick()
-  return { cluster, core }
+  /** From `afterMs` on, each host serves only `slowPerTick` for a while. */
+  const dip = (afterMs: number, forMs: number, slowPerTick: number): void => {
+    cluster.clock.after(afterMs, () => (speed.perTick = slowPerTick))
+    cluster.clock.after(afterMs + forMs, () => (speed.perTick = perTick))
+  }
+  return { cluster, core, dip }
 }
 
 t.test('burst: hosts that refuse beyond 50 waiting requests → all writes are stored, and few are sent twice', async t => {
@@ -144,10 +151,94 @@ t.test('overload: hosts refuse what would wait for 100 ms → the calls that suc
   t.ok(medianMs < 150, `${medianMs} ms`)
 })
 
-t.test('burst: 1.5 times the capacity for 2.5 s, which can all be served in order → no call fails', async t => {
-  const tookMs = await paced(busyRig(10), 45, 2_500)
-  t.equal(tookMs.filter(ms => ms === undefined).length, 0)
+for (const perTurn of [45, 90])
+  t.test(`overload: ${perTurn / 30} times the capacity for 12 s, hosts that refuse → most of the capacity is quick`, async t => {
+    const tookMs = (await paced(busyRig(10, 100), perTurn, 12_000)).filter(ms => ms !== undefined)
+    const quick = tookMs.filter(ms => ms <= 1_000).length
+    t.ok(quick > 0.8 * 36_000, `${quick} within a second, of the 36,000 that the hosts could serve`)
+    const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
+    t.ok(medianMs < 400, `${medianMs} ms`)
+  })
+
+t.test('overload: it lasts → the newest call goes first after 1.5 s, and the order is tried again after 30 s', async t => {
+  interface Call extends Queued<Call> {}
+  const waiting = new WaitingCalls<Call>()
+  const changes: [number, boolean][] = []
+  for (let nowMs = 0; nowMs < 35_000; nowMs += 10) {
+    for (let at = 0; at < 4; at++)
+      waiting.add({ timeoutMs: 2_000, deadlineMs: nowMs + 2_000, ahead: undefined, behind: undefined, turn: undefined }, nowMs)
+    waiting.endTurn()
+    const chosen = waiting.choose(nowMs, 64, 1)
+    const isNewest = nowMs > 0 && chosen.deadlineMs === nowMs + 2_000
+    if (isNewest !== (changes.at(-1)?.[1] ?? false)) changes.push([nowMs, isNewest])
+    waiting.remove(chosen)
+    waiting.answered(nowMs)
+  }
+  t.strictSame(changes, [
+    [1_500, true],
+    [30_500, false],
+    [32_000, true]
+  ])
 })
+
+t.test('burst: 1.5 times the capacity for 2.5 s, beside a call that finds no room → only that call fails', async t => {
+  const rig = busyRig(10)
+  const hasty = pause(rig.cluster.clock, 1_700).then(() => tally(puts(rig.core, 1, 60)))
+  const tookMs = await paced(rig, 45, 2_500)
+  t.strictSame([tookMs.filter(ms => ms === undefined).length, await hasty], [0, { 'overloaded refused': 1 }])
+})
+
+t.test('burst: 1.2 times the capacity for 3 s, and the hosts are slow for one of them → no call fails', async t => {
+  const rig = busyRig(10)
+  rig.dip(1_700, 1_000, 3)
+  t.equal((await paced(rig, 36, 3_000)).filter(ms => ms === undefined).length, 0)
+})
+
+/** Each of the workers makes its next call when its last one has ended, until there have been `count` calls. */
+async function pool({ cluster, core }: ReturnType<typeof busyRig>, workers: number, count: number) {
+  const calls: Promise<unknown>[] = []
+  const work = async (): Promise<void> => {
+    while (calls.length < count) {
+      calls.push(core.put(putOf(keyAt(calls.length)), noOptions, 2_000))
+      await calls.at(-1)!.catch(() => undefined)
+    }
+  }
+  await cluster.settle(Promise.all(times(workers, work)))
+  return tally(calls)
+}
+
+t.test('pool: 3,200 workers, beside calls that find no room → no call of the pool fails', async t => {
+  const rig = busyRig(10)
+  const hasty = Promise.all(times(4, at => pause(rig.cluster.clock, 700 * (at + 1)).then(() => tally(puts(rig.core, 1, 80)))))
+  t.strictSame(await pool(rig, 3_200, 14_000), { ok: 14_000 })
+  t.strictSame(
+    await hasty,
+    times(4, () => ({ 'overloaded refused': 1 }))
+  )
+})
+
+for (const [workers, forMs, slowPerTick] of [
+  [2_550, 580, 2],
+  [2_900, 450, 2]
+] as const)
+  t.test(`pool: ${workers} workers, and the hosts are slow for ${forMs} ms → no call fails`, async t => {
+    const rig = busyRig(10)
+    rig.dip(1_000, forMs, slowPerTick)
+    t.strictSame(await pool(rig, workers, 13_000), { ok: 13_000 })
+  })
+
+t.test('pool: slightly more workers than can be served in time → only a few calls fail', async t => {
+  const { ok = 0 } = await pool(busyRig(10), 4_950, 14_000)
+  t.ok(ok > 13_500 && ok < 14_000, `${ok} of 14,000`)
+})
+
+for (const perTurn of [22, 70])
+  t.test(`burst: it has a long timeout, beside ${perTurn * 100} calls a second with a short one → it completes`, async t => {
+    const rig = busyRig(10)
+    const burst = tally(puts(rig.core, 11_000, 5_500))
+    await paced(rig, perTurn, 5_500)
+    t.strictSame(await rig.cluster.settle(burst), { ok: 11_000 })
+  })
 
 for (const [count, timeoutMs, passes] of [
   [9_000, 15_000, true],
