@@ -68,7 +68,10 @@ function isOnAnywhere({ members }: GossipState): boolean {
   return members.members.some(({ healing }) => (healing?.afterMs ?? 0) > 0 || healing?.postponement !== undefined)
 }
 
-/** Keeps the size of the data from when one of three owners fell silent, also across restarts. `healToTwo` counts growth from it. */
+/**
+ * Keeps the size of the data from when one of three owners fell silent, also across restarts. `healToTwo` counts growth from it.
+ * This is done even if healing is off, since an operator may turn it on during the outage.
+ */
 function followOutage(state: GossipState, context: GossipContext): void {
   const { healing } = state
   const absent = healing.outage && state.members.get(healing.outage.uid)
@@ -84,7 +87,7 @@ function followOutage(state: GossipState, context: GossipContext): void {
 }
 
 function newOutage(state: GossipState): Outage | undefined {
-  if (state.suspected.size + state.down.size === 0 || !isOnAnywhere(state)) return undefined
+  if (state.suspected.size + state.down.size === 0) return undefined
   const owners = ringMembers(ringRowsOf(state))
   const absent = owners.find(owner => isDoubted(owner.state))
   const survivors = owners.filter(owner => !isDoubted(owner.state))
@@ -95,6 +98,8 @@ function newOutage(state: GossipState): Outage | undefined {
 
 /** Whether the row has the figures of a running host, not those of a file. A host asks for them before its threads get a ring. */
 function hasMeasured({ uid, room, heard, epoch }: GossipState, member: Member): boolean {
+  // Rows have no figures while a member runs a release that cannot heal.
+  if (member.healing?.disk === undefined) return false
   if (member.uid === uid) return room.isMeasured
   return heard.get(member.uid)?.incarnation === member.incarnation && knowsEpoch(member, epoch)
 }

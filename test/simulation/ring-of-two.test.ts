@@ -87,6 +87,18 @@ t.test('healToTwo: the survivors lose power during the outage → the growth bef
   fits(t, await detailsOf(rig), [acts, acts])
 })
 
+t.test('healToTwo: healing is turned on during the outage → the growth before that counts', async t => {
+  const rig = new SmallDisks([100, 100, 100])
+  rig.kill('h3')
+  await rig.fill('files', 24)
+  for (const host of ['h1', 'h2']) {
+    rig.cluster.stop(host)
+    Object.assign(rig.cluster.machine(host), { healAfterMs: 600_000, healToTwo: true })
+    rig.start(host)
+  }
+  fits(t, await detailsOf(rig), [acts, acts])
+})
+
 t.test('healToTwo: the host returns, and fails again → the growth of its first outage no longer counts', async t => {
   const rig = await disksWith(2)
   rig.kill('h3')
