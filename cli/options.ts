@@ -172,13 +172,16 @@ export function checkTtl({ errors }: Terminal, bucket: string, ttl: unknown, pla
   checkSeconds(ttl, placeOf, bucket, text => void errors.write(`warning: ${text}\n`))
 }
 
+/** Parses the value of `--ttl`, or an argument in its place. */
+export function ttlArgument(text: string): number | string {
+  const ttl = ttlFromText(text)
+  if (ttlSecondsFrom(ttl) === undefined) throw new InvalidArgumentError(`Expected ${timeToLive.expected}${unixTimeHint(text)}.`)
+  return ttl
+}
+
 /** `--ttl`, for commands that write a single key. */
 export function ttlOption(): Option {
-  return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s)`).argParser(text => {
-    const ttl = ttlFromText(text)
-    if (ttlSecondsFrom(ttl) === undefined) throw new InvalidArgumentError(`Expected ${timeToLive.expected}${unixTimeHint(text)}.`)
-    return ttl
-  })
+  return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s)`).argParser(ttlArgument)
 }
 
 export function timeoutOption(): Option {

@@ -1,6 +1,7 @@
 import { fault, type Fault } from './fault.ts'
 import { limits } from './limits.ts'
 import { bucketTypes } from './mergeable/bucket-type.ts'
+import { unixTimeHint } from './unix-time.ts'
 import { isObject, isWholeNumber } from './value-checks.ts'
 
 /*
@@ -16,8 +17,6 @@ export type PropertyType =
       readonly unit?: string
       /** What 0 means. Without this, the lowest value is 1. */
       readonly zero?: string
-      /** Replaces the usual words after "expected" in an error. */
-      readonly expected?: string
     }
   | { readonly kind: 'choice'; readonly values: readonly string[] }
   | { readonly kind: 'name'; readonly check: (name: unknown) => Fault | undefined }
@@ -75,7 +74,7 @@ export const bucketSchema = {
     about: 'Whether a put without a context adds a concurrent value, or replaces all values like a set'
   },
   ttl: {
-    type: { kind: 'whole', max: 2 ** 31, unit: 'seconds', zero: 'none', expected: 'a whole number of seconds, or 0 for none' },
+    type: { kind: 'whole', max: 2 ** 31, unit: 'seconds', zero: 'none' },
     default: 0,
     about: 'Time to live of values that are written without one'
   },
@@ -177,9 +176,9 @@ export const bucketDefaults = Object.freeze(
 /** Completes "expected …" in an error. @param n the bucket's n, if it is known */
 export function allowedValues(type: PropertyType, n?: number): string {
   if (type.kind !== 'whole') return type.kind === 'choice' ? type.values.join(' or ') : 'a name'
-  const { max, unit, zero, expected } = type
+  const { max, unit, zero } = type
   const range = `from 1 to ${max === 'n' && n !== undefined ? `n (${n})` : max}${zero === undefined ? '' : `, or 0 for ${zero}`}`
-  return expected ?? `a whole number ${unit === undefined ? '' : `of ${unit}, `}${range}`
+  return `a whole number ${unit === undefined ? '' : `of ${unit}, `}${range}`
 }
 
 /** A few words on the values of a property, for help; '' if there is nothing to say. */
@@ -253,9 +252,10 @@ function valueFault(name: keyof Schema, value: unknown, n: number): Fault | unde
       ? type.values.includes(value as string)
       : isWholeNumber(value, type.zero === undefined ? 1 : 0, type.max === 'n' ? n : type.max)
   if (fits) return undefined
+  const hint = type.kind === 'whole' && type.unit === 'seconds' ? unixTimeHint(value) : ''
   return fault(
     'bad_request',
-    `bucket property ${name} is ${JSON.stringify(value)?.slice(0, 80)}: expected ${allowedValues(type, n)}`
+    `bucket property ${name} is ${JSON.stringify(value)?.slice(0, 80)}: expected ${allowedValues(type, n)}${hint}`
   )
 }
 

@@ -29,18 +29,28 @@ export function isLikeUnixSeconds(ms: number, wallMs: number): boolean {
   return aheadDays > -1 && aheadDays < 31 && (ms + 1_000) % 60_000 > 2_000
 }
 
+/**
+ * Three to five weeks in milliseconds have the size of a Unix time in seconds. They are the likelier slip if the number is whole days,
+ * or would be a time after 2038.
+ * @param seconds a number that `isLikeUnixTime`
+ */
+function slipOf(seconds: number): string {
+  return seconds > limits.ttlSecondsMax || seconds % 86_400_000 === 0 ? 'milliseconds' : 'a Unix time'
+}
+
 /** @param what names the duration and its place, such as "a ttl in the bucket carts" */
 export function unixTimeText(what: string, value: number, unit: DurationUnit): string {
   const seconds = unit === 'seconds' ? value : value / 1_000
   const length = seconds < yearSeconds ? `${Math.round(seconds / 86_400)} days` : `${Math.round(seconds / yearSeconds)} years`
-  return `${what} is ${value}, which looks like a Unix time, but is taken as a duration of ${length}: give the ${unit} from now instead`
+  const slip = unit === 'seconds' ? slipOf(value) : 'a Unix time'
+  return `${what} is ${value}, which looks like ${slip}, but is taken as a duration of ${length}: give the ${unit} from now instead`
 }
 
 /** The end of an error that refuses a duration; empty unless the value looks like a Unix time, in either unit. */
 export function unixTimeHint(value: unknown): string {
   const number = typeof value === 'string' ? Number(value) : value
-  const isLike = typeof number === 'number' && (isLikeUnixTime(number) || isLikeUnixTime(number / 1_000))
-  return isLike ? '. It looks like a Unix time: give the seconds from now instead' : ''
+  if (typeof number !== 'number' || !(isLikeUnixTime(number) || isLikeUnixTime(number / 1_000))) return ''
+  return `. It looks like ${isLikeUnixTime(number) ? slipOf(number) : 'a Unix time'}: give the seconds from now instead`
 }
 
 export const ttlIn = (bucket: string): string => `a ttl in the bucket ${bucket}`

@@ -132,7 +132,9 @@ export class CarillonStore extends session.Store {
   }
 
   #ttlOf({ cookie }: SessionData): number {
-    checkMilliseconds(cookie?.originalMaxAge, "maxAge of a session's cookie", ttlIn(this.#bucket.name))
+    // A cookie does not tell which of the two the program has set.
+    const what = "the lifetime that maxAge or expires gives a session's cookie"
+    checkMilliseconds(cookie?.originalMaxAge, what, ttlIn(this.#bucket.name))
     return cookie?.expires ? secondsOf(new Date(cookie.expires).getTime() - Date.now()) : this.#settings.ttl
   }
 

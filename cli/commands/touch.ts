@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { ttlFromText } from '../../actors/coordinator/option-table.ts'
 import {
   checkTtl,
   addDataOptions,
@@ -9,6 +8,7 @@ import {
   type KeyFlags,
   keyOfArgument,
   requestOptionsOf,
+  ttlArgument,
   ttlOption,
   withCluster
 } from '../options.ts'
@@ -29,7 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
   ttl.description = 'instead of SECONDS'
   addKeyOptions(command)
     .argument('KEY', 'the key')
-    .argument('[SECONDS]', 'seconds to live from now, such as 60 or 0.25; 0: the value never expires', ttlFromText)
+    .argument('[SECONDS]', 'seconds to live from now, such as 60 or 0.25; 0: the value never expires', ttlArgument)
     .addOption(ttl)
     .addOption(ifMatchOption())
   addDataOptions(command, 'write').action(async (text: string, given: number | string | undefined, flags: Flags) => {

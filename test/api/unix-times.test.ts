@@ -55,7 +55,8 @@ for (const [name, call] of Object.entries(inSeconds))
 
 const inMilliseconds: Readonly<Record<string, (store: TestStore, ms: number) => Promise<unknown>>> = {
   'a ttl in the bucket keyv': (store, ms) => createKeyv(store).set('k', 1, ms),
-  "maxAge of a session's cookie": (store, ms) => new SessionStore({ store }).set('k', sessionWith(ms)),
+  "the lifetime that maxAge or expires gives a session's cookie": (store, ms) =>
+    new SessionStore({ store }).set('k', sessionWith(ms)),
   'waitMs of a lock': async (store, waitMs) => (await store.lock('l', { waitMs })).release(),
   'the argument of advance': (store, ms) => store.advance(ms),
   'windowMs of a rate limit'(store, windowMs) {
@@ -95,9 +96,21 @@ t.test('Unix time: as a ttl → the value is stored with that duration, as befor
 t.test('Unix time: beyond the limit of a duration → the refusal names the slip', async t => {
   const error = { code: 'bad_request', message: /looks like a Unix time: give the seconds from now/ }
   await warningsOf(t, async store => {
-    for (const name of ['set', 'touch', 'job']) await rejectsWith(t, inSeconds[name]!(store, `late-${name}`, 1_000 * exp), error)
+    for (const name of ['set', 'touch', 'job', 'configure'])
+      await rejectsWith(t, inSeconds[name]!(store, `late-${name}`, 1_000 * exp), error)
     await rejectsWith(t, store.lock('l', { ttl: exp }), error)
   })
+})
+
+t.test('Unix time: weeks in milliseconds where seconds are due → the refusal or warning names milliseconds', async t => {
+  const dayMs = 86_400_000
+  const warnings = await warningsOf(t, async store => {
+    for (const name of ['set', 'touch', 'configure'])
+      for (const ms of [30 * dayMs, 30 * dayMs - 7])
+        await rejectsWith(t, inSeconds[name]!(store, `month-${name}`, ms), { message: /2147483648.*looks like milliseconds/ })
+    await store.bucket('weeks').set('k', 1, { ttl: 21 * dayMs })
+  })
+  fits(t, warnings.slice(-1), [/bucket weeks is \d+, which looks like milliseconds, .* 57 years/])
 })
 
 t.test('Unix time: in 1,000 buckets → 64 warnings', async t => {

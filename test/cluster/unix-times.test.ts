@@ -56,4 +56,7 @@ t.test('Unix time: as a duration over HTTP, NATS and in commands → accepted, w
     const lines = (await site.run(command)).split('\n').filter(line => /Unix time/i.test(line))
     fits(t, lines, [/^warning: .* is 1900000000, .* 60 years: give the seconds from now instead$/])
   }
+  const refusal = /2147483648.*looks like a Unix time/
+  fits(t, await site.endsWith(2, `carillon touch k ${exp}000`), refusal)
+  fits(t, await site.endsWith(1, `carillon bucket set codes ttl=${exp}000`), refusal)
 })
