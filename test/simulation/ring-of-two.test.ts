@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isHealing } from '../../model/moves/ring-change.ts'
-import { versionWithRange, wireOfHealingToTwo } from '../../model/wire-version.ts'
+import { versionWithRange, wireOfHealingToTwo, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { changeKinds } from '../../simulation/ring-changes/change-kinds.ts'
 import { beginChange } from '../../simulation/ring-changes/fault-run.ts'
 import { RingCluster } from '../../simulation/ring-changes/ring-cluster.ts'
@@ -97,6 +97,20 @@ t.test('healToTwo: healing is turned on during the outage → the growth before 
     rig.start(host)
   }
   fits(t, await detailsOf(rig), [acts, acts])
+})
+
+t.test('healToTwo: a survivor has a release without disk figures when the outage begins → old data is no growth', async t => {
+  const rig = await disksWith(24)
+  function runOnH1(version: unknown): void {
+    rig.cluster.stop('h1')
+    Object.assign(rig.cluster.machine('h1'), { version })
+    rig.start('h1')
+  }
+  const { version } = rig.cluster.machine('h1')
+  runOnH1(versionWithRange('0', { least: 3, most: wireOfJointJoinsAndHealing - 1 }))
+  rig.kill('h3')
+  runOnH1(version)
+  fits(t, await detailsOf(rig), [waits, waits])
 })
 
 t.test('healToTwo: the host returns, and fails again → the growth of its first outage no longer counts', async t => {
