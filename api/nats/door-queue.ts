@@ -8,7 +8,7 @@ import { placesOf } from '../../model/load/intake-limit.ts'
 import { serveBatch } from './batch-requests.ts'
 import { takePull } from './change-requests.ts'
 import type { Incoming } from './connection.ts'
-import { callerOf, userBehind } from './door-callers.ts'
+import { callerOf, isOverloaded, isStrained, nameOf, userBehind } from './door-callers.ts'
 import { inFlightOf, refuse, serve } from './door-requests.ts'
 import { serveJobs } from './job-requests.ts'
 import { overloadFault } from './kv-reply.ts'
@@ -50,29 +50,31 @@ export function excess(state: State, incoming: Incoming): Fault | undefined {
     const why = args.limits.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
     if (why !== undefined) return why
   }
-  if (about === undefined) return state.admitted.length < requestsMax ? undefined : shed(state, doorIsFull)
+  if (about === undefined) return state.admitted.length < requestsMax ? undefined : shed(state, doorIsFull, nowMs)
   if (findsRoom(state, incoming)) return undefined
   const caller = callerOf(state, incoming, nowMs)
   const isReserveOpen = caller.size < reserve.requests * reserve.share && caller.bytes < reserve.bytes * reserve.share
   if (arrivedAt(state) + state.pending.size >= requestsMax + (isReserveOpen ? reserve.requests : 0))
-    return shed(state, doorIsFull)
-  if (waiting.bytes >= waitingBytesMax + (isReserveOpen ? reserve.bytes : 0)) return shed(state, overloaded)
+    return shed(state, doorIsFull, nowMs)
+  if (waiting.bytes >= waitingBytesMax + (isReserveOpen ? reserve.bytes : 0)) return shed(state, overloaded, nowMs)
   const isFull = waiting.size >= state.intake.limit && waiting.isLong(caller) && admissionOf(state, caller).refusesMore(nowMs)
-  return isFull ? shed(state, overloaded) : undefined
+  return isFull ? shed(state, overloaded, nowMs) : undefined
 }
 
-/** The usual case: nothing waits, and the request takes one place that is free. Its caller does not matter then. */
-function findsRoom(state: State, { about, data }: Incoming): boolean {
+/** The usual case: nothing waits or is slow, and the request takes one place that is free. Its caller does not matter then. */
+function findsRoom(state: State, { about, data, startedMs }: Incoming): boolean {
   const { admitted, waiting, intake, pending } = state
   if (waiting.size > 0 || admitted.length >= listMax || admitted.length + pending.size >= requestsMax) return false
+  if (isStrained(state, startedMs)) return false
   const takesOnePlace = about!.operation !== 'batch' && about!.operation !== 'jobs' && placesOf(data.length) === 1
   return takesOnePlace && admitted.length + inFlightOf(state) < intake.limit
 }
 
 /** @param incoming has passed `excess`, which looks up the caller of each request that has to wait */
 export function enqueue(state: State, incoming: Incoming, context: DoorContext): void {
-  if (incoming.caller === undefined) state.admitted.push(incoming)
-  else state.waiting.add(incoming.caller, incoming, incoming.data.length)
+  const { caller, data } = incoming
+  if (caller === undefined) state.admitted.push(incoming)
+  else state.waiting.add(caller, incoming, data.length, caller === state.callers.strangers ? nameOf(state, incoming) : undefined)
   wake(state, context)
 }
 
@@ -91,35 +93,40 @@ export function serveArrived(state: State, context: DoorContext): void {
   for (const incoming of admitted.splice(0))
     if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
   const nowMs = context.recently()
-  for (let caller = waiting.next(); caller !== undefined && started < listMax; caller = waiting.next()) {
+  while (waiting.size > 0 && started < listMax) {
+    const caller = waiting.next(!canServeAll(state, nowMs))!
     if (refuseFirst(state, caller, nowMs, context)) continue
-    if (inFlightOf(state) >= state.intake.limitAt(nowMs, Math.min(state.oldestMs, caller.first!.item.startedMs))) break
+    if (inFlightOf(state) >= state.intake.limitAt(nowMs, waiting.oldest!.startedMs)) break
     const incoming = waiting.take(caller)
+    // It may have arrived as a stranger's request.
+    incoming.caller = caller
     waiting.charge(caller, loadOf({ requests: 1, bytes: incoming.data.length, errors: 0 }))
     started++
     if (incoming.about!.operation === 'batch') serveBatch(state, incoming, context)
     else if (incoming.about!.operation === 'jobs') serveJobs(state, incoming, context)
     else serve(state, incoming, context)
   }
-  if (waiting.size === 0) state.oldestMs = Number.POSITIVE_INFINITY
   state.turn++
   if (started >= listMax) wake(state, context)
+}
+
+/** Whether all that waits would begin in time in order of arrival. Turns would then only make a burst late. */
+function canServeAll(state: State, nowMs: number): boolean {
+  if (isOverloaded(state, nowMs)) return false
+  const waitedMs = nowMs - state.waiting.oldest!.startedMs
+  return waitedMs < limits.admissionBurstMs || state.waiting.emptyInMs(waitedMs) < state.args.requestTimeoutMs / 2
 }
 
 /** Called at each tick, since a heavy caller's requests must not wait for its turn only to be refused. */
 export function refuseOverdue(state: State, context: DoorContext): void {
   const nowMs = context.now()
-  state.oldestMs = Number.POSITIVE_INFINITY
-  for (const caller of state.waiting.callers()) {
-    while (caller.size > 0 && refuseFirst(state, caller, nowMs, context));
-    state.oldestMs = Math.min(state.oldestMs, caller.first?.item.startedMs ?? Number.POSITIVE_INFINITY)
-  }
+  for (const caller of state.waiting.callers()) while (caller.size > 0 && refuseFirst(state, caller, nowMs, context));
 }
 
 /** Refuses a caller's oldest request if it has waited too long. @returns whether it has */
 function refuseFirst(state: State, caller: CallerQueue<Incoming>, nowMs: number, context: DoorContext): boolean {
   if (mayWait(state, caller, nowMs)) return false
-  refuse(state, state.waiting.take(caller), shed(state, overloaded), context)
+  refuse(state, state.waiting.take(caller), shed(state, overloaded, nowMs), context)
   return true
 }
 
@@ -141,7 +148,8 @@ function admissionOf(state: State, caller: CallerQueue<Incoming>): Admission {
   return state.callers.isQuiet(caller) ? state.quietAdmission : state.admission
 }
 
-function shed(state: State, why: Fault): Fault {
+function shed(state: State, why: Fault, nowMs: number): Fault {
+  state.refusedMs = nowMs
   state.shed.add()
   return why
 }

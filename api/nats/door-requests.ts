@@ -7,6 +7,7 @@ import { assert } from '../../model/assertion.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { placesOf } from '../../model/load/intake-limit.ts'
 import {
   causeOfRefusal,
@@ -19,7 +20,7 @@ import { type CoordinatorHandle, isConditional } from '../requests/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
-import { callerOf, chargeMore } from './door-callers.ts'
+import { callerOf, chargeMore, isStrained } from './door-callers.ts'
 import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
 import { type KvRequest, kvRequestOf, type Lateness } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
@@ -37,8 +38,8 @@ const tickMs = 50
 const graceMs = 200
 
 /** The requests that count against the door's intake. */
-export function inFlightOf({ places, jobSteps }: State): number {
-  return places + jobSteps.size
+export function inFlightOf({ countsSizes, places, pending, stuck, jobSteps }: State): number {
+  return (countsSizes ? places : pending.size - stuck) + jobSteps.size
 }
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {
@@ -61,7 +62,8 @@ export function begin(
   if (forbidden !== undefined) return forbidden
   const tooNew = request.action.kind === 'put' ? state.routes?.tooNewFault(request.action) : undefined
   if (tooNew !== undefined) return tooNew
-  const coordinator = pick(state, request, context.recently(), undefined)
+  const position = positionOf(request.action.key)
+  const coordinator = pick(state, request, position, context.recently(), undefined)
   if (coordinator === undefined) return noRoute(state)
   const deadlineMs = deadlineMsOf(state, request, incoming, context)
   if (typeof deadlineMs !== 'number') return deadlineMs
@@ -75,6 +77,9 @@ export function begin(
     retries: 0,
     places: request.action.kind === 'put' ? placesOf(request.action.value.length) : 1,
     isStuck: false,
+    position,
+    write: request.action.kind === 'get' ? 0 : state.writes.begin(position),
+    refusal: undefined,
     attemptMs: 0,
     sentMs: context.recently(),
     ahead: Math.max(state.pending.size, state.places),
@@ -157,7 +162,8 @@ function waitFor(pending: Pending, coordinator: CoordinatorHandle | undefined): 
 function forget(state: State, pending: Pending): void {
   waitFor(pending, undefined)
   state.pending.delete(pending.correlation)
-  if (!pending.isStuck) state.places -= pending.places
+  if (pending.isStuck) state.stuck--
+  else state.places -= pending.places
 }
 
 /** The members are listed, since a spread takes several times as long. */
@@ -203,17 +209,26 @@ function retry(state: State, pending: Pending, cause: RetryCause | undefined, wh
 function termsInOverload(state: State, pending: Pending, cause: RetryCause, why: Fault, nowMs: number): RetryCause | undefined {
   const { incoming, deadlineMs } = pending
   if (why.code === 'overloaded') {
+    state.refusedMs = nowMs
     // Steps of requests for jobs are few, and giving one up would waste the steps before it.
     if (incoming.about?.operation === 'jobs') return cause
     // A coordinator cannot tell callers apart. The request keeps its place meanwhile, so its retry replaces a busier caller's request.
     const isQuiet = state.callers.isQuiet(callerOf(state, incoming, nowMs)) && !state.quietAdmission.isAlert(nowMs)
-    if (isQuiet && nowMs - incoming.startedMs < deadlineMs - nowMs) return overloadedByOthers
+    if (isQuiet && nowMs - incoming.startedMs < deadlineMs - nowMs && !isFollowed(state, pending)) {
+      pending.refusal = why
+      return overloadedByOthers
+    }
   }
   // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
   if (cause.retryAfterMs !== undefined) return undefined
   if (state.retries.take()) return cause
   state.withheld.add()
   return undefined
+}
+
+/** Whether a retry could undo a later write of the same key. */
+function isFollowed({ writes }: State, { request, position, write }: Pending): boolean {
+  return request.action.kind !== 'get' && writes.isFollowed(position, write)
 }
 
 function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
@@ -225,8 +240,9 @@ function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
 export function resume(state: State, correlation: number, context: DoorContext, failed?: CoordinatorHandle): void {
   const pending = state.pending.get(correlation)
   if (pending === undefined) return
+  if (pending.refusal !== undefined && isFollowed(state, pending)) return end(state, pending, pending.refusal, context)
   const nowMs = context.now()
-  const coordinator = pick(state, pending.request, nowMs, failed)
+  const coordinator = pick(state, pending.request, pending.position, nowMs, failed)
   if (coordinator === undefined) end(state, pending, noRoute(state), context)
   else if (nowMs >= pending.deadlineMs && pending.request.action.kind !== 'get') end(state, pending, timedOutAtDoor, context)
   else attempt(state, pending, coordinator, Math.max(1, pending.deadlineMs - nowMs), context)
@@ -242,7 +258,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   }
   const nowMs = context.recently()
   pending.coordinator.took(nowMs - pending.attemptMs, nowMs)
-  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs, pending.places)
+  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs, state.countsSizes ? pending.places : 1)
   state.retries.succeeded()
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
@@ -338,11 +354,14 @@ export function clientOf({ args }: State, reply: string): LoadCount {
 /** Finds requests that are stuck, and handles deadlines that a coordinator missed: it has crashed, or its reply was lost. */
 export function tick(state: State, context: DoorContext): void {
   const latestMs = context.now() - graceMs
+  const slowBeforeMs = context.now() - limits.admissionTargetMs
   const stuckBeforeMs = context.now() - state.intake.stuckMs
   for (const pending of state.pending.values()) {
     const { coordinator } = pending
+    if (pending.sentMs < slowBeforeMs) state.slowMs = context.recently()
     if (!pending.isStuck && pending.sentMs <= stuckBeforeMs) {
       pending.isStuck = true
+      state.stuck++
       state.places -= pending.places
     }
     if (pending.deadlineMs > latestMs || coordinator === undefined) continue
@@ -352,6 +371,8 @@ export function tick(state: State, context: DoorContext): void {
     end(state, pending, fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined), context)
   }
   state.isTicking = state.pending.size > 0
+  // Large values in flight delay other callers. If there are none, or nothing is slow, a limit on them only holds a burst back.
+  state.countsSizes = state.isTicking && isStrained(state, context.now()) && state.callers.areSeveral(context.now())
   assert(state.isTicking || state.places === 0, 'only pending requests hold places')
   if (state.isTicking) context.after(tickMs, { kind: 'tick' })
 }
@@ -368,10 +389,11 @@ function endpointOf({ endpoints }: State, { about }: Incoming): EndpointFigures 
 function pick(
   { routes, turn }: State,
   { action }: KvRequest,
+  position: number,
   nowMs: number,
   failed: CoordinatorHandle | undefined
 ): CoordinatorHandle | undefined {
-  return routes?.pick(positionOf(action.key), nowMs, isConditional(action), failed, turn)
+  return routes?.pick(position, nowMs, isConditional(action), failed, turn)
 }
 
 function noRoute({ routes }: State): Fault {

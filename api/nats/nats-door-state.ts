@@ -12,6 +12,8 @@ import { Callers } from '../../model/load/callers.ts'
 import { CallerQueue, FairQueue } from '../../model/load/fair-queue.ts'
 import { IntakeLimit } from '../../model/load/intake-limit.ts'
 import { RetryBudget } from '../../model/load/retry-budget.ts'
+import { WriteOrder } from '../../model/load/write-order.ts'
+import type { Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { UnixTimeWarnings } from '../../model/unix-time.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -87,6 +89,12 @@ export interface Pending {
   /** As how many requests it counts against the intake, unless it is stuck: see `IntakeLimit.stuckMs`. */
   readonly places: number
   isStuck: boolean
+  /** Of its key on the ring. */
+  readonly position: number
+  /** Its number in `State.writes`; 0 for a get. */
+  readonly write: number
+  /** The last refusal that was retried only because its caller is quiet. */
+  refusal: Fault | undefined
   readonly request: KvRequest
   readonly incoming: Incoming
   readonly deadlineMs: number
@@ -120,6 +128,10 @@ export interface State {
   readonly admission: Admission
   readonly quietAdmission: Admission
   readonly intake: IntakeLimit
+  /** Number of pending requests that are stuck. */
+  stuck: number
+  /** Whether `places` counts against the intake, instead of the number of requests. */
+  countsSizes: boolean
   /** The `places` of all pending requests that are not stuck. */
   places: number
   /** For requests that a full coordinator has refused. */
@@ -136,8 +148,11 @@ export interface State {
   readonly callers: Callers<CallerQueue<Incoming>>
   /** Requests for keys that wait for room. */
   readonly waiting: FairQueue<Incoming>
-  /** When the oldest of them arrived, as of the last tick; Infinity if none waited then. */
-  oldestMs: number
+  /** When this door or a coordinator last refused a request for overload. */
+  refusedMs: number
+  /** When a request was last found in flight for longer than `limits.admissionTargetMs`. */
+  slowMs: number
+  readonly writes: WriteOrder
   /** Requests that found room, or need none: consumers of changes add little load, and would fall behind. */
   readonly admitted: Incoming[]
   /** Whether `asked` is in the mailbox. */
@@ -149,7 +164,7 @@ export interface State {
 }
 
 /** Short, so that after an overload the refusals of one burst do not cause those of the next. */
-const alertMs = 500
+export const alertMs = 500
 
 export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
   const { cluster, version } = args
@@ -182,6 +197,8 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     admission: new Admission({ ...admissionTerms, alertMs }),
     quietAdmission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),
+    stuck: 0,
+    countsSizes: false,
     places: 0,
     retries: new RetryBudget(limits.repeatsPerSuccess, limits.repeatsSavedMax),
     withheld: withheldRepeats(context.metrics),
@@ -193,7 +210,9 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     ringBytes: undefined,
     callers: new Callers(() => new CallerQueue()),
     waiting: new FairQueue(),
-    oldestMs: Number.POSITIVE_INFINITY,
+    refusedMs: Number.NEGATIVE_INFINITY,
+    slowMs: Number.NEGATIVE_INFINITY,
+    writes: new WriteOrder(),
     admitted: [],
     isWoken: false,
     correlation: 0,

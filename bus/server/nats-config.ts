@@ -94,6 +94,10 @@ const writeSeconds = 2
  * A longer time would not help, since pings wait in the same queue. Older servers have one such setting for all connections.
  */
 const patientWriteSeconds = 10
+/** A receiver that is less far behind than this loses no messages. */
+const backlogBytesMax = 64 * 1024 * 1024
+/** With `no_fast_producer_stall`, a server drops messages from this share of `max_pending`. */
+const dropShare = 3 / 4
 
 /**
  * The configuration of a host's nats-server. It uses accounts only: with `authorization {}` beside a system account, servers
@@ -118,7 +122,7 @@ host: ${quoted(bindHost)}
 port: ${port(ports.client)}
 ${config.application === undefined ? `http: ${quoted(`127.0.0.1:${port(ports.monitor)}`)}\n` : ''}${advertised('client_advertise', config.advertise, ports.client)}${tlsBlock(config.tls, config.tls?.asksClients === true)}ports_file_dir: ${quoted(config.portsFolder)}
 max_payload: 1048576
-max_pending: 67108864
+max_pending: ${canSpareSenders(config.version) ? Math.ceil(backlogBytesMax / dropShare) : backlogBytesMax}
 max_control_line: 4096
 max_connections: 65536
 disable_sublist_cache: true

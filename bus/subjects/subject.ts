@@ -124,6 +124,13 @@ export function connectionInbox(reply: string): string {
   return end < 0 ? processInbox(reply) : reply.slice(0, end)
 }
 
+/** As `connectionInbox`, but it also tells connections apart whose inboxes begin with another token than `_INBOX`. */
+export function callerInbox(reply: string): string {
+  const start = reply.indexOf('.') + 1
+  const end = reply.indexOf('.', start)
+  return reply.slice(0, end < 0 ? start + processCharacters - '_INBOX.'.length : end)
+}
+
 /** Prefix of the inbox subjects of the connection that awaits this reply. It also works for a user's connection. */
 export function subscribedInbox(reply: string): string {
   const [first, own] = [reply.indexOf('.'), reply.lastIndexOf('.')]

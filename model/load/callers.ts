@@ -16,6 +16,8 @@ export class Caller {
   /** What it has asked for recently, in the unit of `loadOf`, as of `seenMs`. */
   load = 0
   seenMs = 0
+  /** Number of its requests that wait. It is not forgotten while there are any. */
+  size = 0
 }
 
 /**
@@ -26,14 +28,17 @@ export class Callers<C extends Caller> {
   readonly #newCaller: () => C
   readonly #known = new Map<string, C>()
   readonly #seenOnce = new Set<string>()
-  readonly #strangers: C
+  readonly strangers: C
   /** The recent load of the caller of an average request. A flood dominates it, however many quiet callers there are. */
   #usualLoad = 0
+  /** The caller that was last asked for, and when a different one was. */
+  readonly #last = { name: '', isStranger: true, atMs: Number.NEGATIVE_INFINITY }
+  #otherMs = Number.NEGATIVE_INFINITY
   #prunedMs = Number.NEGATIVE_INFINITY
 
   constructor(newCaller: () => C) {
     this.#newCaller = newCaller
-    this.#strangers = newCaller()
+    this.strangers = newCaller()
   }
 
   get size(): number {
@@ -41,12 +46,23 @@ export class Callers<C extends Caller> {
   }
 
   named(name: string, nowMs: number): C {
+    const caller = this.#entryOf(name, nowMs)
+    const last = this.#last
+    const isStranger = caller === this.strangers
+    if (name !== last.name && !(isStranger && last.isStranger)) this.#otherMs = last.atMs
+    last.name = name
+    last.isStranger = isStranger
+    last.atMs = nowMs
+    return caller
+  }
+
+  #entryOf(name: string, nowMs: number): C {
     const known = this.#known.get(name)
     if (known !== undefined) return known
     if (!this.#seenOnce.has(name) || !this.#makeRoom(nowMs)) {
       if (this.#seenOnce.size >= limits.strangersMax) this.#seenOnce.clear()
       this.#seenOnce.add(name)
-      return this.#strangers
+      return this.strangers
     }
     const caller = this.#newCaller()
     caller.seenMs = nowMs
@@ -61,6 +77,11 @@ export class Callers<C extends Caller> {
     this.#usualLoad += (caller.load - this.#usualLoad) * Math.min(1, load / loadAveraged)
   }
 
+  /** Whether more than one caller has been asked for recently. */
+  areSeveral(nowMs: number): boolean {
+    return nowMs - this.#otherMs < memoryMs
+  }
+
   /** Whether refusing this caller would hardly relieve the hosts. */
   isQuiet({ load }: C): boolean {
     return load < quietLoad || load * quietFactor < this.#usualLoad
@@ -69,7 +90,7 @@ export class Callers<C extends Caller> {
   #makeRoom(nowMs: number): boolean {
     if (this.#known.size >= limits.callersMax && nowMs - this.#prunedMs >= memoryMs) {
       this.#prunedMs = nowMs
-      for (const [name, { seenMs }] of this.#known) if (nowMs - seenMs >= idleMs) this.#known.delete(name)
+      for (const [name, { seenMs, size }] of this.#known) if (size === 0 && nowMs - seenMs >= idleMs) this.#known.delete(name)
     }
     return this.#known.size < limits.callersMax
   }

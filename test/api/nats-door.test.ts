@@ -121,6 +121,22 @@ t.test('NATS door: its own host’s disk is full → another owner stores the wr
   }
 })
 
+t.test('NATS door: a quiet caller’s write is refused for overload → it is retried, but never after a later one', async t => {
+  const { client, store } = await natsRig(t, { requestTimeoutMs: 10_000 })
+  const refusal = refusalOf(fault('overloaded', 'busy', { outcome: 'refused', retryAfterMs: 50 }))
+  const set = async (payload: string) => code(await client.request('carillon.kv.set.b.k', { payload }))
+  let attempts = 0
+  store.onRequest = () => (++attempts < 3 ? refusal : undefined)
+  t.equal(await set('first'), '')
+  let isFollowed = false
+  store.onRequest = (_host, request) => {
+    isFollowed ||= request.kind === 'put' && Buffer.from(request.value).toString() === 'new'
+    return isFollowed ? undefined : refusal
+  }
+  t.strictSame(await Promise.all([set('old'), set('new')]), ['503', ''])
+  t.equal((await client.request('carillon.kv.get.b.k')).payload.toString(), 'new')
+})
+
 t.test('NATS door: the coordinator does not answer → 504, and for a write the outcome is indeterminate', async t => {
   const { client, store } = await natsRig(t)
   store.onRequest = () => 'lost'

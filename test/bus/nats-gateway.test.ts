@@ -64,3 +64,8 @@ t.test('nats configuration: only servers that know the setting are told not to s
     versions.slice(2)
   )
 })
+
+t.test('nats configuration: a server that drops messages at three quarters of its limit → that point is 64 MiB', async t => {
+  const limitOf = (version: string): number => Number(/max_pending: (\d+)/.exec(natsConfigText({ ...base, version }))![1])
+  t.strictSame([limitOf('2.9.10'), Math.floor(0.75 * limitOf('2.15.1'))], [2 ** 26, 2 ** 26])
+})

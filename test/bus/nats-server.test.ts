@@ -49,7 +49,7 @@ t.test('nats-server: started → ready on free ports, its files private; stopped
   await server.stop()
 })
 
-t.test('nats-server: a client stops reading, and is sent 60 MB → the sender is never stalled', async t => {
+t.test('nats-server: a client stops reading, and is sent 80 MB → the sender is never stalled', async t => {
   const server = await natsServerFor(t)
   if (!canSpareSenders(server.version)) {
     t.pass(`nats-server ${server.version} lacks the setting, and has started without it`)
@@ -63,7 +63,7 @@ t.test('nats-server: a client stops reading, and is sent 60 MB → the sender is
   await until('the subscription', async () => received.includes('PONG'))
   stuck.pause()
   const door = await connect({ servers: server.url, user: server.door.user, pass: server.door.password })
-  for (let at = 0; at < 600; at++) door.publish('_INBOX.stuck', Buffer.alloc(100_000))
+  for (let at = 0; at < 800; at++) door.publish('_INBOX.stuck', Buffer.alloc(100_000))
   await door.flush()
   await door.close()
   const figures = (await (await fetch(`http://127.0.0.1:${server.ports.monitor}/varz`)).json()) as { stalled_clients?: number }

@@ -17,7 +17,7 @@ t.test(
         for (const [at, list] of lists.entries()) for (const cost of list) queue.add(callers[at]!, cost, cost)
         const taken = lists.map((): number[] => [])
         const sumAt = (at: number): number => taken[at]!.reduce((sum, cost) => sum + cost, 0)
-        for (let caller = queue.next(); caller !== undefined; caller = queue.next()) {
+        for (let caller = queue.next(true); caller !== undefined; caller = queue.next(true)) {
           const at = callers.indexOf(caller)
           if (callers.some((other, index) => other.size > 0 && sumAt(index) < sumAt(at))) return false
           taken[at]!.push(queue.take(caller))
@@ -35,7 +35,7 @@ t.test('fair queue: a caller returns after a pause → it goes first once, and h
   const callers = newCallers(2)
   const serve = (length: number): number[] =>
     Array.from({ length }, () => {
-      const caller = queue.next()!
+      const caller = queue.next(true)!
       queue.charge(caller, 1)
       return queue.take(caller)
     })
@@ -55,4 +55,56 @@ t.test('callers: more names than fit → the rest share one entry, until idle on
   callers.count(busy, 1, 1_500)
   t.not(twice('late', 2_500), strangers)
   t.strictSame([callers.size, callers.named('0', 2_500) === busy], [2, true])
+})
+
+t.test('fair queue: no overload → a ninth of the load passes the oldest item', async t => {
+  const queue = new FairQueue<number>()
+  for (const [at, caller] of newCallers(2).entries()) for (let count = 0; count < 100; count++) queue.add(caller, at, 0)
+  let passed = 0
+  for (let count = 0; count < 90; count++) {
+    const caller = queue.next(false)!
+    passed += queue.take(caller)
+    queue.charge(caller, 1)
+  }
+  t.equal(passed, 10)
+})
+
+t.test('fair queue: names get a queue late, never, or are forgotten → the items of each name leave in order', async t => {
+  const step = fc.record({ name: fc.nat(3), pauseMs: fc.constantFrom(0, 0, 2_500), takes: fc.nat(1), isOverloaded: fc.boolean() })
+  fc.assert(
+    fc.property(fc.nat(3), fc.array(step, { minLength: 20, maxLength: 60 }), (free, steps) => {
+      const callers = new Callers(() => new CallerQueue<number>())
+      for (let at = 2 * free; at < 2 * limits.callersMax; at++) callers.named(`idle${at >> 1}`, 0)
+      const queue = new FairQueue<number>()
+      const taken: number[] = []
+      const take = (isOverloaded: boolean): void => {
+        const caller = queue.next(isOverloaded)!
+        taken.push(queue.take(caller))
+        queue.charge(caller, 1)
+      }
+      let nowMs = 0
+      for (const [at, { name, pauseMs, takes, isOverloaded }] of steps.entries()) {
+        const caller = callers.named(`${name}`, (nowMs += pauseMs))
+        if (caller === callers.strangers) queue.add(caller, at, 0, `${name}`)
+        else {
+          queue.adopt(caller, `${name}`)
+          queue.add(caller, at, 0)
+        }
+        if (takes > 0) take(isOverloaded)
+      }
+      while (queue.size > 0) take(true)
+      return taken.every((at, index) => taken.slice(index).every(later => later >= at || steps[later]!.name !== steps[at]!.name))
+    }),
+    { numRuns: 50 }
+  )
+  t.pass()
+})
+
+t.test('callers: the table is full, and an idle caller still has a request waiting → it is not forgotten', async t => {
+  const callers = new Callers(() => new Caller())
+  for (let at = 0; at < 2 * limits.callersMax; at++) callers.named(`${at >> 1}`, 0)
+  const waiting = callers.named('0', 0)
+  waiting.size = 1
+  for (const name of ['late', 'late']) callers.named(name, 2_500)
+  t.strictSame([callers.size, callers.named('0', 2_500) === waiting], [2, true])
 })

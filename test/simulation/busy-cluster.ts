@@ -28,6 +28,7 @@ export interface Sent {
   tookMs: number
   /** `served`, the code of a fault, or '' if there was no reply. */
   outcome: string
+  payload?: unknown
 }
 
 /** What a client sends. */
@@ -66,12 +67,12 @@ class BusyHost {
   hints = 0
   #take: SubscriptionOptions['callback']
 
-  constructor(index: number, { names, hosts, sent }: BusyCluster) {
+  constructor(index: number, { names, hosts, sent, flushMs }: BusyCluster) {
     const { clock, metrics } = this
     const spend = (what: keyof Costs): void => clock.spend((costs[what] ?? 0) * this.slowdown)
     const schedule = (delayMs: number, work: () => void): void => void clock.after(delayMs, work)
     const store = new CostlyStore(
-      { disk: new VirtualDisk(), schedule, commitMs: 0.2, flushMs: 1, onWrite: () => this.writes++ },
+      { disk: new VirtualDisk(), schedule, commitMs: 0.2, flushMs, onWrite: () => this.writes++ },
       spend
     )
     const out: Envelope[] = []
@@ -87,9 +88,10 @@ class BusyHost {
         if (subject === 'c.kv.>') this.#take = options?.callback
         return {} as Subscription
       },
-      publish(subject, _, options) {
+      publish(subject, payload, options) {
         spend('answer')
         const request = sent[Number(subject.split('.').at(-1))]!
+        request.payload = payload
         request.tookMs = clock.now() - request.sentMs
         request.outcome = /Carillon-Code: (?!not_found)(\w+)/.exec((options!.headers as MsgHdrsImpl).toString())?.[1] ?? 'served'
       }
@@ -143,10 +145,12 @@ export class BusyCluster {
   readonly news: RingNews
   /** Requests a second that it can serve, if half are gets and half are sets. */
   readonly capacity: number
+  readonly flushMs: number
   readonly #random = new SeededRandom(1)
   #nowMs = 0
 
-  constructor(count: number) {
+  constructor(count: number, flushMs = 1) {
+    this.flushMs = flushMs
     this.names = Array.from({ length: count }, (_, index) => `h${index}`)
     this.capacity = (count * 1_000) / (2.5 * costs.read + 1.5 * costs.write + 3 * costs.arrival)
     const views = this.names.map((name, index) => hostViewOf(name, 1_000 + index, { version: versionWithRange('0') }))
@@ -178,6 +182,16 @@ export class BusyCluster {
       doors[id % doors.length]!.ask({ subject, reply: `${inboxOf(id)}.${id}`, data }, sentMs)
     }
     return this.sent.slice(first)
+  }
+
+  /** Plans one request to the first host. */
+  planOne(operation: string, key: string, inbox: string, data: Buffer, afterMs = 0): Sent {
+    const sent: Sent = { sentMs: this.#nowMs + afterMs, tookMs: Number.POSITIVE_INFINITY, outcome: '' }
+    this.hosts[0]!.ask(
+      { subject: `c.kv.${operation}.b.${key}`, reply: `${inbox}.${this.sent.push(sent) - 1}`, data },
+      sent.sentMs
+    )
+    return sent
   }
 
   run(ms: number): void {

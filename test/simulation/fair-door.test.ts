@@ -102,3 +102,41 @@ t.test('fairness: a burst of 0.9 s while another caller uses a third of the capa
   isServed(t, sent[0]!, 1, 2_000)
   isServed(t, sent[1]!, 1)
 })
+
+t.test('fairness: two connections with the same custom inbox prefix → they are two callers', async t => {
+  const { sent } = sentOf(capacity => [
+    { perSecond: 3 * capacity, forMs: 2_000, inboxOf: () => '_INBOX_shop.flood' },
+    { ...quiet, forMs: 2_000, inboxOf: () => '_INBOX_shop.quiet' }
+  ])
+  isServed(t, sent[1]!, 0.98)
+})
+
+for (const [how, share, inboxOf] of [
+  ['one caller', 0.5, () => '_INBOX.steady'],
+  ['50 callers', 0.6, (id: number) => `_INBOX.steady${id % 50}`]
+] as const)
+  t.test(`bursts: one of 0.9 s beside ${share} of the capacity from ${how} → all is served`, async t => {
+    const { sent } = sentOf(capacity => [
+      { perSecond: 900 * capacity, forMs: 1 },
+      { perSecond: share * capacity, forMs: 2_000, inboxOf }
+    ])
+    isServed(t, sent.flat(), 1, 2_000)
+  })
+
+t.test('bursts: a lone caller sends 100 large values to hosts with slow disks → all are served', async t => {
+  const cluster = new BusyCluster(3, 100)
+  const value = randomBytes(256 * 1024)
+  const sent = Array.from({ length: 100 }, (_, at) => cluster.planOne('set', `k${at}`, '_INBOX.a', value))
+  cluster.run(2_500)
+  isServed(t, sent, 1, 2_000)
+})
+
+t.test('order: a new connection sets a key twice, behind a burst of strangers → the second value stays', async t => {
+  const cluster = new BusyCluster(3)
+  cluster.plan({ perSecond: 2_700_000, forMs: 1, inboxOf: id => `_INBOX.once${id}` })
+  const sets = ['old', 'new'].map((value, at) => cluster.planOne('set', 'mine', '_INBOX.me', Buffer.from(value), 20 + 200 * at))
+  const get = cluster.planOne('get', 'mine', '_INBOX.me', Buffer.alloc(0), 2_400)
+  cluster.run(2_500)
+  isServed(t, sets, 1, 2_000)
+  t.equal(Buffer.from(get.payload as Uint8Array).toString(), 'new')
+})
