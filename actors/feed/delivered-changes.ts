@@ -134,7 +134,11 @@ export class DeliveredChanges {
   /** Whether the consumer may have had this state of the key before. @param changedMs when the key changed, as far as is known */
   mayRepeat(key: Key, shown: Shown, changedMs: number): boolean {
     const last = this.#last(key)
-    if (last !== undefined && this.relationOf(key, shown) === 'newer') return false
+    if (last !== undefined && this.relationOf(key, shown) === 'newer') {
+      // After resuming, the feed may have repeated an older state of the key first.
+      const added = this.#marks && shown.siblings.versions.filter(({ vnode, counter }) => !covers(last.seen, vnode, counter))
+      return added?.[0] !== undefined && added.every(({ vnode, counter }) => this.#mayPrecede(vnode, counter, changedMs))
+    }
     if (last === undefined && this.#marks === undefined && this.#older.from === 0) return false
     if (shown.record.length === 0) return true
     if (shown.expiredMs !== 0) return shown.expiredMs <= this.#terms.wallMs() - (this.#terms.now() - this.sinceMs)

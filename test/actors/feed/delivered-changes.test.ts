@@ -46,6 +46,18 @@ t.test('delivered changes: a feed resumes → versions up to its marks, and thos
   )
 })
 
+t.test(
+  'delivered changes: a feed resumes, and repeats an older value first → a newer one up to its marks is repeated too',
+  async t => {
+    const delivered = memory({ marks: [7, 0, 5], snapshot: undefined })
+    delivered.remember(key, shown(7, 4))
+    t.same(
+      [shown(7, 5), shown(7, 6)].map(each => delivered.mayRepeat(key, each, 0)),
+      [true, false]
+    )
+  }
+)
+
 t.test('delivered changes: a fingerprint of the position → it holds until the key is delivered again', async t => {
   const { state } = shown(7, 5)
   const delivered = memory({ marks: [], snapshot: undefined, recent: [fingerprintOf(key, state)] }, 1)
