@@ -1,5 +1,9 @@
 import { leaseMs } from '../../actors/feed/feed-protocol.ts'
-import { type ConsumerWorld, promised, reconnectMs } from './consumer-world.ts'
+import { heldIn } from '../../model/consistent/held.ts'
+import { keyOfText } from '../../model/key.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { recordOn } from '../checks/stored-record.ts'
+import { type ConsumerWorld, followedBucket, promised, reconnectMs } from './consumer-world.ts'
 import type { Call, Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
@@ -21,11 +25,16 @@ export class CallCheck {
   #oldRepeated = 0
   /** Calls of a single feed while some keys may have had no quorum. Its position waits at the first of those. */
   readonly #withoutQuorum = new Set<Call>()
+  /** In a consistent bucket: the round in which each key had been decided when the feed began. */
+  readonly #rounds: ReadonlyMap<string, number>
 
   constructor(world: ConsumerWorld, ledger: WriteLedger, follower: Follower) {
     this.#world = world
     this.#ledger = ledger
     this.#follower = follower
+    this.#rounds = new Map(
+      world.scenario.kind === 'consistent' ? [...ledger.keys.keys()].map(key => [key, this.#roundOf(key)]) : []
+    )
   }
 
   begun(call: Call): void {
@@ -122,6 +131,8 @@ export class CallCheck {
     const { key } = call.change
     const { plan, gaps } = this.#follower
     if (gaps > 0 || !key.startsWith('old') || this.#ledger.keys.get(key)!.length > 1) return
+    // A read that finds the owners to differ has them vote on the value again. To a replica, that is a write.
+    if (this.#rounds.has(key) && this.#roundOf(key) > this.#rounds.get(key)!) return
     if (plan.start === 'now') return this.#report(promised.repetition, call, ', which has not changed since the feed began')
     if (!earlier.some(({ end }) => end?.how === 'handled')) return
     // A failure during the snapshot repeats a part of it. That adds up to less than the bucket for each failure.
@@ -129,6 +140,12 @@ export class CallCheck {
     const allowed = scenario.oldKeys * Math.min(2, 0.5 + hostEvents + this.#follower.deaths)
     if (this.#oldRepeated++ === allowed)
       this.#report(promised.repetition, call, `, after ${allowed} other unchanged keys came again`)
+  }
+
+  #roundOf(name: string): number {
+    const key = keyOfText(followedBucket, name)
+    const records = this.#world.cluster.machines.flatMap(({ disk }) => recordOn(disk, key) ?? [])
+    return Math.max(0, ...records.map(record => heldIn(decodeSiblings(record)).ballot.round))
   }
 
   /** After a handler has thrown, the same change comes with a higher `attempt`, unless hosts have come or gone. */
