@@ -50,6 +50,10 @@ t.test('I12: an unanswered set is read from its hint, deleted, and written again
   t.strictSame(runDenseSeed({ seed: 626_279_333, kind: 'plain' }).violations, [])
 })
 
+t.test('I40: a clock is set back, and a value is erased before its list knows → the feed gets the expiry', async t => {
+  t.strictSame(runDenseSeed({ seed: 9_300_121, kind: 'plain' }).violations, [])
+})
+
 t.test('I32: the owner that erases has missed a touch → it finds the renewal at another, and keeps the value', async t => {
   const { violations, branches } = runDenseSeed({ seed: 19, kind: 'plain' })
   t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])

@@ -307,6 +307,8 @@ export function storedHeads(store: RecordStore, partition: number): { heads: Map
 /** Whether a write only erases values whose expiry the list has noted already. */
 export function isNotedErasure(list: ChangeList, before: Uint8Array | undefined, after: Uint8Array, nowMs: number): boolean {
   if (before === undefined || outlineOf(before).expiresMs === 0) return false
+  // The clock was set back, and the list does not know yet. Values that were written since then expire before that time.
+  if (list.expiredToMs > nowMs) return false
   const earlier = decodeSiblings(before)
   return isOnlyErasure(earlier, decodeSiblings(after), nowMs) && lastExpiryOf(earlier, nowMs) <= list.expiredToMs
 }
