@@ -54,6 +54,10 @@ t.test('I40: a clock is set back, and a value is erased before its list knows �
   t.strictSame(runDenseSeed({ seed: 9_300_121, kind: 'plain' }).violations, [])
 })
 
+t.test('I34: a clear finds a delete that is not flushed, and the power fails → the value stays away', async t => {
+  t.strictSame(runDenseSeed({ seed: 9_301_375, kind: 'mergeable' }).violations, [])
+})
+
 t.test('I32: the owner that erases has missed a touch → it finds the renewal at another, and keeps the value', async t => {
   const { violations, branches } = runDenseSeed({ seed: 19, kind: 'plain' })
   t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])

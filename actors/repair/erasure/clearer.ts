@@ -20,7 +20,7 @@ import type { RecordStore } from '../../../storage/record-store.ts'
 import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
-import { type HostView, storesPromptly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import { hostNamed, type HostView, storesPromptly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { ListReply } from '../../vnode/list-protocol.ts'
 import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
@@ -33,14 +33,14 @@ type Reply = PutReply | VnodeReply | ListReply
 /** From the clearer to itself, about one job: continue its deletes or its scan; stop waiting for its replies; forget it. */
 type JobTimer = { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
 type ClearerMessage = ClearOrder | Reply | JobTimer
-type ClearerResources = StoreResources & { readonly store: Pick<RecordStore, 'makeRoom'> }
+type ClearerResources = StoreResources & { readonly store: Pick<RecordStore, 'makeRoom' | 'isSettled'> }
 type ClearerContext = Context<ClearerMessage, ClearerResources>
 
 /** A record that a scan has found, and what to do with it. */
 type Found = { readonly key: Key; readonly partition: number } & (
   | (Deletion & { readonly action: 'delete'; readonly hadValue: boolean })
   /**
-   * A hint, or a tombstone that this owner may have missed.
+   * A hint, or a tombstone that this owner may have missed or has not stored yet.
    * All deliveries of a record share its `takers`: the owners that have not declined it.
    */
   | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView; readonly takers: Set<HostView> }
@@ -413,6 +413,12 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   const decided = order.type === 'consistent' ? heldIn(siblings).value : undefined
   const isLeft = order.type === 'consistent' ? decided?.tombstone === false : versions.some(version => isLeftIn(order, version))
   const isSentAgain = order.isShortOfHosts && order.pass === 'rest'
+  // A power cut could undo a delete that is not on the disk yet. The vnode confirms its own record only once it is.
+  if (!isLeft && order.pass !== 'hints' && !context.resources.store.isSettled(partition, key)) {
+    const owner = hostNamed(job.view, context.host)!
+    job.foundBytes += record.length
+    found.push({ action: 'deliver', key, partition, siblings: record, owner, takers: new Set([owner]) })
+  }
   if (!isLeft && !isSentAgain) return
   job.foundBytes += record.length
   if (order.pass === 'hints' || (!isLeft && order.type !== 'consistent')) {
