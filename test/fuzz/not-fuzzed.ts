@@ -10,6 +10,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/coordinator/wire/vote-wire.ts': parts,
   'actors/feed/feed-wire.ts': parts,
   'actors/feed/groups/group-records.ts': own,
+  'ops/groups/group-pauses.ts': own,
   'actors/membership/gossip-wire.ts': parts,
   'actors/vnode/changes/change-list.ts': own,
   'actors/vnode/changes/change-lists.ts': own,
