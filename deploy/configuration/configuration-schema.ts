@@ -145,6 +145,14 @@ export const hostSettingsSchema = Type.Object(
       description:
         'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`, and if its zone looks like a mistake. A host that lost its disk takes its own place again in either case.'
     }),
+    replaces: Type.String({
+      default: '',
+      pattern: '^[A-Za-z0-9_-]{0,64}$',
+      allowed: 'the name of a host',
+      onChange: applies('It has no effect on a host that has joined the ring, so it can stay in the settings.'),
+      description:
+        'The dead host whose place this new host takes. The replacement begins once that host has been down for a minute since this one started, and never if that host is seen running. Empty: this host joins in a place of its own. See [Replace a host](recovery.md#replace-a-host).'
+    }),
     healAfterMs: Type.Integer({
       default: 0,
       minimum: 0,
