@@ -101,6 +101,11 @@ export function ttlSecondsOf({ expiresMs }: Pick<Sibling, 'expiresMs'>, nowMs: n
   return expiresMs > 0 ? Math.max(1, Math.ceil((expiresMs - nowMs) / 1_000)) : undefined
 }
 
+/** Seconds until the number that a count has written expires; undefined if it never does, and after any other write. */
+export function writtenTtlSeconds({ expiresMs = 0 }: Written, nowMs: number): number | undefined {
+  return ttlSecondsOf({ expiresMs }, nowMs)
+}
+
 /** The ETag that `If-Match` compares: the digest of context and dots in hex, which changes with every write. */
 export function etagOf(siblings: Uint8Array): string {
   return hexOf(digestOf(siblings))

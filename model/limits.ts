@@ -202,6 +202,8 @@ export const limits = Object.freeze({
   coordinatorBytesMax: 128 * 1024 * 1024,
   /** Requests for one key of a consistent bucket that are decided together. */
   decidedTogetherMax: 256,
+  /** Increments of one key of a plain bucket that share a read and a write. */
+  countedTogetherMax: 256,
   /** Keys of consistent buckets whose last write one coordinator remembers as unsettled. */
   unsettledKeysMax: 65_536,
   /** Expired values of consistent buckets on which one coordinator remembers a vote. */

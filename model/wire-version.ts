@@ -26,7 +26,7 @@ export interface WireRange {
  * 22: floors have the stamps of purged deletes, and positions name their bucket. Hosts of an earlier version ignore both.
  * 23: frames tell their age, and a clear names the hosts that are away. Hosts of an earlier version ignore both.
  * Rows also say whether their hosts may heal to two, and a listing may limit the rounds of a page.
- * 24: the stamps of a busy last-write-wins key rise in fine steps.
+ * 24: the stamps of a busy last-write-wins key rise in fine steps, and plain numbers can be incremented.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 24 })
 
@@ -145,6 +145,9 @@ export const wireOfReleaseSubjects = 23
 
 /** First version in which owners accept a last-write-wins write that is only a fine step later than their version. */
 export const wireOfFineSteps = 24
+
+/** First version in which plain and consistent buckets accept the operation `count`. */
+export const wireOfCounts = 24
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

@@ -1,7 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Clearing } from '../../model/deletes/clearing.ts'
-import type { Fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
@@ -239,11 +239,20 @@ export interface Written {
   readonly answered: number
   readonly epoch: string
   readonly receipt: Receipt | undefined
-  /** The value after a mutation, as JSON. */
+  /** The value after a mutation or a count, as JSON. */
   readonly value?: Uint8Array | undefined
   /** Digest of the key's record after the write, which is its ETag. Missing if the key has no value left. */
   readonly digest?: number | undefined
+  /** Set after a count: when the number expires, in milliseconds since 1970; 0: never. */
+  readonly expiresMs?: number | undefined
 }
+
+/** The refusal of a count before `wireOfCounts`. Doors check that too, since an earlier host would give a misleading reason. */
+export const countsTooNew = Object.freeze(
+  fault('bad_request', 'some hosts run a release that has no increment of plain numbers: upgrade all hosts first', {
+    outcome: 'refused'
+  })
+)
 
 /** Reply to any request that was not carried out. */
 export interface Refused {

@@ -1,6 +1,7 @@
 import type { Message, Ref, UndeliveredReason } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
 import type { QuorumNeeds } from '../../model/quorum.ts'
 import type { UnixTimeWarnings } from '../../model/unix-time.ts'
 import type { ActorSpec, Context } from '../../runtime/actor.ts'
@@ -61,6 +62,8 @@ export interface CoordinatorState {
   /** The same for writes. Those of one list have the same resolver and durability. */
   readonly putLists: Record<BucketProperties['resolver'], Partial<Record<BucketProperties['durability'], RequestInFlight>>>
   getLists: number
+  /** The batches of counts that still take requests. Each leaves when the mailbox has been read once. */
+  readonly countBatches: Map<Key, RequestInFlight>
   /** The bucket of the latest request under this ring. */
   lastBucket: KeysBucket | undefined
   /** Number of requests in operations and lists. */
@@ -164,7 +167,7 @@ export interface RequestInFlight {
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void
   /** For a list: the list server in that slot answers. */
   listed?(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void
-  /** For a list: no more requests will join it. */
+  /** For a list or a batch of counts: no more requests will join it. */
   depart?(state: CoordinatorState, context: CoordinatorContext): void
   /** A coordinator of another datacenter answers. */
   heard?(slot: number, reply: GetReply, state: CoordinatorState, context: CoordinatorContext): void

@@ -73,6 +73,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       getList: undefined,
       putLists: { siblings: {}, 'last-write-wins': {} },
       getLists: 0,
+      countBatches: new Map(),
       lastBucket: undefined,
       inFlight: 0,
       unanswered: 0,

@@ -132,21 +132,22 @@ export function isConditional(request: StoreRequest): boolean {
 
 /**
  * Chooses the host that coordinates. Any owner can, so this host does if it is one; otherwise the first reachable owner does. If
- * no owner is reachable, a fallback does, preferably this host. Writes with a condition always go to the first host in that
- * order, so that one vnode decides between them. So do all requests of consistent buckets, which take the fewest round trips if
- * one host decides. A fallback cannot coordinate those.
+ * no owner is reachable, a fallback does, preferably this host. Counts and writes with a condition always go to the first host
+ * in that order, so that one vnode decides between them. So do all requests of consistent buckets, which take the fewest round
+ * trips if one host decides. A fallback cannot coordinate those, nor counts.
  * @returns undefined if no host can
  */
 function placeOf(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): Replica | undefined {
   const { set, properties } = route
   const isConsistent = properties.type === 'consistent'
-  const isDecidedByFirst = (isConsistent || isConditional(request)) && request.hops < hopsMax
+  const isCount = request.kind === 'put' && request.contentType === mutationType && !isMergeable(properties.type)
+  const isDecidedByFirst = (isConsistent || isCount || isConditional(request)) && request.hops < hopsMax
   const self = set.replicas[set.selfSlot]
   const passesWrite =
     self !== undefined && isSpared(self.host, request, route) && request.kind !== 'get' && request.hops < hopsMax
   if (self?.isPresent === true && !isDecidedByFirst && !passesWrite) return self
   const owner = firstOwnerOf(state, request, route, context)
-  if (owner !== undefined || isConsistent || request.options.sloppy === false || !set.mayFallBack) return owner
+  if (owner !== undefined || isConsistent || isCount || request.options.sloppy === false || !set.mayFallBack) return owner
   return (isDecidedByFirst ? undefined : set.fallbacks.find(replica => replica.isSelf)) ?? set.fallbacks[0]
 }
 

@@ -3,6 +3,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Clearing } from '../../model/deletes/clearing.ts'
 import type { Era } from '../../model/versions/era.ts'
+import type { Count, StoredNumber } from '../../model/count.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { KnownRange } from '../../model/repair/known-ranges.ts'
@@ -27,6 +28,17 @@ import type { WriteCondition } from './writes/write-condition.ts'
  * latest timestamp.
  */
 export type Resolver = BucketProperties['resolver']
+
+/** The counts that share a write, in order. */
+export interface Counting {
+  /** What a quorum holds. */
+  readonly known: Siblings
+  /** Each with the deadline of its request, on the thread's clock. */
+  readonly counts: readonly (Count & { readonly deadlineMs: number })[]
+}
+
+/** What one count has written, with the context and the digest of the record after it; or why it was left out. */
+export type CountResult = (StoredNumber & { readonly context: CausalContext; readonly digest: number }) | Fault
 
 /** All messages that a vnode handles. */
 export type VnodeMessage =
@@ -59,7 +71,9 @@ export type VnodeMessage =
       readonly condition?: WriteCondition | undefined
       /** Set if the write changes a mergeable value; `value` is then empty. */
       readonly update?: ValueUpdate | undefined
-      /** Set by a set: the write also replaces all that this replica holds. */
+      /** Set if the write adds to a plain number; `value` is then empty. */
+      readonly counting?: Counting | undefined
+      /** Set by a set or a count: the write also replaces all that this replica holds. */
       readonly replacesAll?: boolean | undefined
       /** See `PutRequest`. */
       readonly isSetImplied?: boolean | undefined
@@ -186,7 +200,13 @@ export type VnodeReply =
   /** Nothing was minted: the first owner must take the write. */
   | { readonly kind: 'crowded' }
   /** `context` covers what the writer had seen and its own write. */
-  | { readonly kind: 'minted'; readonly siblings: Uint8Array; readonly context: CausalContext }
+  | {
+      readonly kind: 'minted'
+      readonly siblings: Uint8Array
+      readonly context: CausalContext
+      /** One for each count of the write. */
+      readonly counted?: readonly CountResult[]
+    }
   | {
       readonly kind: 'stored'
       readonly durability: Durability

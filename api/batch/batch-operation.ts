@@ -34,8 +34,8 @@ export interface BatchTerms {
 
 /** Members of the body. `keys` is shorthand for a get of each key. */
 export const batchMembers = ['operations', 'keys'] as const
-/** Members that describe a change to a counter, set, map, register or flag. */
-const changeMembers = ['increment', 'add', 'remove', 'set', 'id'] as const
+/** Members that describe a change to a plain number, counter, set, map, register or flag. */
+const changeMembers = ['count', 'increment', 'add', 'remove', 'set', 'id'] as const
 const valueMembers = ['op', 'key', 'value', 'context', 'encoding', 'content_type', 'ttl'] as const
 const knownMembers: Readonly<Record<BatchOp, readonly string[]>> = Object.freeze({
   get: ['op', 'key'],

@@ -3,7 +3,7 @@ import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { problemOf } from '../http/problem.ts'
 import { readBody, storedBody, writtenMembers } from '../http/store-replies.ts'
 import { etagMember } from '../json-value.ts'
-import { nothingTouched, readingOf, writtenEtag } from '../reading.ts'
+import { nothingTouched, readingOf, writtenEtag, writtenTtlSeconds } from '../reading.ts'
 import type { BatchOp, BatchOperation } from './batch-operation.ts'
 
 /** Space reserved for each pending result, in bytes. It is enough for a result without its data. */
@@ -64,7 +64,11 @@ export function addReply(
   }
   if (op === 'touch' && reply.digest === undefined) return addFault(results, index, nothingTouched)
   const status = op === 'delete' || op === 'touch' ? 204 : op === 'update' ? 200 : 201
-  results.add(index, withStatus(status, op, writtenBody(op, shownKey, shownValue, reply)), `{"status":${status},"op":"${op}"}`)
+  results.add(
+    index,
+    withStatus(status, op, writtenBody(op, shownKey, shownValue, reply, nowMs)),
+    `{"status":${status},"op":"${op}"}`
+  )
 }
 
 export function addFault(results: BatchResults, index: number, why: Fault): void {
@@ -74,12 +78,14 @@ export function addFault(results: BatchResults, index: number, why: Fault): void
 
 const noRoom = fault('too_large', 'the reply has no room for this value: read it in another request')
 
-function writtenBody(op: BatchOp, shownKey: string, shownValue: string, written: Written): string {
+function writtenBody(op: BatchOp, shownKey: string, shownValue: string, written: Written, nowMs: number): string {
   if (op === 'delete') return `{"message":"deleted","key":${JSON.stringify(shownKey)},${writtenMembers(written)}}`
   if (op === 'touch') return `{"message":"touched","key":${JSON.stringify(shownKey)}${etagMember(writtenEtag(written))}}`
   if (op !== 'update') return storedBody(shownKey, shownValue, written)
   const changed = Buffer.from(written.value ?? []).toString('utf8') || 'null'
-  return `{"message":"updated","key":${JSON.stringify(shownKey)},"value":${changed},${writtenMembers(written)}}`
+  const ttlSeconds = writtenTtlSeconds(written, nowMs)
+  const ttl = ttlSeconds === undefined ? '' : `"ttl":${ttlSeconds},`
+  return `{"message":"updated","key":${JSON.stringify(shownKey)},"value":${changed},${ttl}${writtenMembers(written)}}`
 }
 
 /** @param body reply body of the single operation */

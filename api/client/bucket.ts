@@ -1,4 +1,4 @@
-import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keepTtl, noOptions } from '../../actors/coordinator/option-table.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
@@ -28,6 +28,8 @@ import {
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './feeds/change-feed.ts'
 import type { Cleared, ClearOptions } from './calls/clear.ts'
+import { increment, type Incremented, type IncrementOptions } from './calls/increment.ts'
+import { take, type TakeOptions } from './calls/take.ts'
 import { badRequest, errorOf, type StoreError } from '../requests/errors.ts'
 import {
   foundOf,
@@ -284,6 +286,50 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     } catch (error) {
       return Promise.reject(error)
     }
+  }
+
+  /**
+   * Adds to a whole number at the key's first owner. A key without a value counts as 0. In a consistent bucket the call is
+   * linearizable. In a plain bucket, a network partition can lose increments, or give two callers the same number.
+   * @throws {BadRequest} the value is not a whole number, or the result would not be a safe integer
+   * @throws {StoreError} `outcome` is `indeterminate` if the amount may have been added; it is not repeated then
+   */
+  async increment(key: StoreKey, options?: IncrementOptions): Promise<Incremented> {
+    if (options?.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.increment(key, rest))
+    return increment(this.#ports, keyIn(this.name, key), options)
+  }
+
+  /**
+   * Deletes the key's value and returns it. In a consistent bucket, at most one caller gets it. In a plain bucket, callers on both
+   * sides of a network partition can get it.
+   * @returns what `get` would have returned; undefined if the key has no value
+   * @throws {PreconditionFailed} the key changed during each of 64 attempts
+   * @throws {StoreError} `outcome` is `indeterminate` if the value may have been deleted
+   */
+  async take(key: StoreKey, options?: TakeOptions): Promise<Found<T> | undefined> {
+    if (options?.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.take(key, rest))
+    const name = keyIn(this.name, key)
+    const quorum = writeQuorum(options, optionNames.take)
+    const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
+    const traceparent = traceparentOf(options)
+    const { core, cached, order, resolvers, pause, random, nowMs } = this.#ports
+    const ownKey = copyOfKey(key)
+    let receipt: Found<T>['receipt']
+    const remove = async (ifMatch: string): Promise<void> => {
+      const written = await core.delete({ key: name, context: undefined, ifMatch }, quorum, timeoutMs, traceparent)
+      this.#session?.remember(name, written.context)
+      receipt = written.receipt
+    }
+    const taken = await this.#inTurn(name, 'alone', timeoutMs, line => {
+      const read = async (asked: QuorumOptions): Promise<Found<T> | undefined> => {
+        const got = await ((asked === noOptions ? cached?.get(name) : undefined) ?? core.get(name, asked, timeoutMs, traceparent))
+        const found = this.#found(name, got, await this.#reading(got, { timeoutMs }))
+        if (found === undefined || found.siblings.length < 2 || !resolvers.isAny) return found
+        return order.callBack(line, () => this.#merged(ownKey, got, found, { timeoutMs }))
+      }
+      return take({ read, delete: remove, pause, random, nowMs })
+    })
+    return taken && { ...taken, receipt }
   }
 
   /**

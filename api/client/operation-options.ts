@@ -82,6 +82,8 @@ export const optionNames = Object.freeze({
   setBytes: [...writing, 'ifMatch', 'ttl', 'contentType'],
   touch: [...writing, 'ifMatch'],
   apply: [...writing, 'ttl'],
+  increment: [...writing, 'by', 'ttl'],
+  take: writing,
   delete: replacing
 } as const)
 

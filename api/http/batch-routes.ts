@@ -53,6 +53,10 @@ const describeBatch = {
             ttl: { ...ttlSchema, description: 'Seconds to live, or keep, instead of the parameter ttl' },
             encoding: valueEncoding,
             content_type: valueType,
+            count: {
+              type: 'integer',
+              description: 'Of an update in a plain or consistent bucket: the amount to add to a number'
+            },
             increment: anyJson,
             add: anyJson,
             remove: anyJson,

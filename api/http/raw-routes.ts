@@ -8,7 +8,7 @@ import { uidOf } from '../../model/versions/version-vector.ts'
 import { contentTypeFault, pairFault } from '../given-value.ts'
 import { isEmptyPayload } from '../../model/json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
-import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
+import { type Reading, readingOf, ttlSecondsOf, writtenTtlSeconds } from '../reading.ts'
 import type { KeyDoor } from './door.ts'
 import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
 import {
@@ -145,6 +145,8 @@ async function mutate(door: KeyDoor, request: HttpRequest, reply: HttpReply): Pr
   )
   if (isFault(written)) return sendFault(reply, written)
   setWriteHeaders(reply, written, operation, door)
+  const ttlSeconds = writtenTtlSeconds(written, door.wallMs())
+  if (ttlSeconds !== undefined) reply.header('carillon-ttl', String(ttlSeconds))
   return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
 }
 

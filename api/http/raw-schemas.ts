@@ -43,18 +43,22 @@ export const describeRaw = {
   },
   post: {
     tags,
-    summary: 'Change a counter, set, map, register or flag by an operation; the reply is the new value',
+    summary: 'Increment a number, or change a counter, set, map, register or flag; the reply is the new value',
     params: bucketAndKeyInPath,
     headers: sessionHeader,
     querystring: rawWriteQuery,
     body: {
       description:
+        'In a plain or consistent bucket, `{"count": n}` adds to a whole number; `ttl` then applies only if the key has no expiry yet. In other buckets: ' +
         '`{"increment": n}`, `{"add": […]}`, `{"remove": […]}` or `{"set": …}`, in a map with the names of its fields. An operation with an `"id"` counts once, even if it is sent again, ' +
         `but a key remembers only its last ${loggedMax} ids`,
       content: { '*/*': bytes }
     },
     response: {
-      200: { description: 'The new value', content: { 'application/json': { schema: {} } } },
+      200: {
+        description: 'The new value; after a count, Carillon-TTL holds the seconds until it expires',
+        content: { 'application/json': { schema: {} } }
+      },
       ...failures
     }
   },

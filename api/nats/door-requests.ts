@@ -272,7 +272,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
       ? gotReply(noted, pending.request.shows, context.wallMs())
       : pending.incoming.about?.operation === 'touch'
         ? touchedReply(noted)
-        : writtenReply(noted, pending.request.action.key)
+        : writtenReply(noted, pending.request.action.key, noted.expiresMs ? context.wallMs() : 0)
   if (isFault(reply)) {
     if (reply.code === 'corrupt_record')
       context.log.error(

@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../requests/errors.ts'
-import { type Reading, readingOf, ttlSecondsOf, writtenEtag, writtenFence } from '../reading.ts'
+import { type Reading, readingOf, ttlSecondsOf, writtenEtag, writtenFence, writtenTtlSeconds } from '../reading.ts'
 import type { Shown } from './kv-request.ts'
 import { type DoorConnection, headerJson, headerText } from './connection.ts'
 
@@ -82,13 +82,16 @@ function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown,
   return { payload, headers: headers + header('Content-Type', jsonType) }
 }
 
-export function writtenReply(written: Written, key: Key): KvReply {
+export function writtenReply(written: Written, key: Key, nowMs: number): KvReply {
   const { context, strength, value } = written
   const etag = header('Carillon-ETag', writtenEtag(written)) + header('Carillon-Fence', writtenFence(written, bucketOf(key)))
   const headers = `Carillon-Context: ${encodeContext(context)}\r\nCarillon-Consistency: ${strength}\r\n${etag}${receiptHeader(written)}`
   return value === undefined
     ? { payload: nothing, headers }
-    : { payload: value, headers: headers + header('Content-Type', jsonType) }
+    : {
+        payload: value,
+        headers: headers + header('Carillon-TTL', writtenTtlSeconds(written, nowMs)) + header('Content-Type', jsonType)
+      }
 }
 
 /** It has no context, since the client has seen no value. */

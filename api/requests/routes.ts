@@ -1,5 +1,10 @@
 import { isWholeTtl } from '../../actors/coordinator/option-table.ts'
-import type { DeleteRequest, GetRequest, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import {
+  countsTooNew,
+  type DeleteRequest,
+  type GetRequest,
+  type PutRequest
+} from '../../actors/coordinator/coordinator-protocol.ts'
 import {
   hostsOfAll,
   coordinatorAddressOf,
@@ -11,12 +16,14 @@ import {
   wantsRepair
 } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
+import { amountIn, looksLikeCount } from '../../model/count.ts'
 import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
 import { SlowStart } from '../../model/load/slow-start.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
 import { Contacts } from './contacts.ts'
 import { isLost } from './retry-policy.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfCounts, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
 const penaltyMsMin = 1_000
@@ -228,9 +235,15 @@ function isDown({ state }: HostView): boolean {
 
 /** Whether the result depends on the present value. Such writes go to the first owner, which decides between them. */
 export function isConditional(
-  request: Pick<GetRequest, 'kind'> | Pick<PutRequest, 'kind' | 'mode' | 'ifMatch'> | Pick<DeleteRequest, 'kind' | 'ifMatch'>
+  request:
+    | Pick<GetRequest, 'kind'>
+    | Pick<PutRequest, 'kind' | 'mode' | 'ifMatch' | 'contentType' | 'value'>
+    | Pick<DeleteRequest, 'kind' | 'ifMatch'>
 ): boolean {
-  return request.kind !== 'get' && (request.ifMatch !== '' || (request.kind === 'put' && request.mode === 'create'))
+  return (
+    request.kind !== 'get' &&
+    (request.ifMatch !== '' || (request.kind === 'put' && (request.mode === 'create' || looksLikeCount(request))))
+  )
 }
 
 /** Where a door runs. */
@@ -289,8 +302,11 @@ export class Routes {
     for (const [thread, known] of before.#coordinators) if (!this.#coordinators.has(thread)) known.isDown = true
   }
 
-  /** @returns a fault if some host would take the write for a plain put, or misread its time to live, or refuse its bucket */
-  tooNewFault({ key, mode, ttlSeconds }: Pick<PutRequest, 'key' | 'mode' | 'ttlSeconds'>): Fault | undefined {
+  /** @returns a fault if some host would take the write for a plain put, or misread its time to live, or refuse its bucket or its count */
+  tooNewFault(put: Pick<PutRequest, 'key' | 'mode' | 'ttlSeconds' | 'contentType' | 'value'>): Fault | undefined {
+    if (this.#wire >= wireOfCounts) return undefined
+    const { key, mode, ttlSeconds, contentType, value } = put
+    if (contentType === mutationType && amountIn(value) !== undefined) return countsTooNew
     if (this.#wire >= wireOfSetsAndLocks) return undefined
     const ttl = isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
     const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? mode : ttl

@@ -2,6 +2,7 @@ import { hasBallot } from '../consistent/ballot.ts'
 import { heldIn, withoutOutranked } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
 import { groupedBy } from '../grouping.ts'
+import { isCounted, withoutLostCounts } from '../versions/counted-versions.ts'
 import { live, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { isPlainVersion } from '../versions/version-family.ts'
 import { countedTwice } from './applied-ids.ts'
@@ -15,14 +16,15 @@ const never = Number.POSITIVE_INFINITY
 
 /**
  * The versions that a reader sees. The parts of a mergeable value are combined into a single JSON value; plain values stay as
- * they are. If a bucket's former type has left a value beside the present one, the later of them is shown.
+ * they are, except for counts that have lost. If a bucket's former type has left a value beside the present one, the later of them
+ * is shown.
  * @param siblings as stored, in the order of their dots
  * @param nowMs milliseconds since 1970; values that have expired by then are hidden
  * @throws {MalformedValue} if a part cannot be read
  */
 export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibling[] {
   const { versions } = siblings
-  if (versions.every(isPlainVersion)) return live(siblings, nowMs)
+  if (versions.every(isPlainVersion)) return withoutLostCounts(live(siblings, nowMs), versions)
   const decided = shownRecord(heldIn({ ...siblings, versions: versions.filter(hasBallot) }).value)
   // A mutation may follow another version within its millisecond, so it wins a tie.
   const families = [mergedValue(siblings, nowMs), live(decided, nowMs), live(siblings, nowMs).filter(isPlainVersion)]
@@ -49,6 +51,7 @@ export function mergedValue({ versions }: Siblings, nowMs: number): readonly Sib
 /** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it rarely reads any content. */
 export function hasValue(siblings: Siblings, nowMs: number): boolean {
   const { versions } = withoutOutranked(siblings)
+  if (versions.length > 1 && versions.some(isCounted)) return shownVersions(siblings, nowMs).length > 0
   const hasOnlyNotes = versions.some(isEntry) && versions.some(({ tombstone }) => tombstone) && folded(versions) === undefined
   const values = hasOnlyNotes ? versions.filter(version => !isEntry(version)) : versions
   return expiryTimes(values).some((expiresMs, at) => expiresMs > nowMs && !values[at]!.tombstone)

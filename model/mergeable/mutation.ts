@@ -67,6 +67,8 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   for (const [name, argument] of Object.entries(given)) {
     if (name === 'id') continue
     const known = names.find(each => each === name)
+    if (name === 'count')
+      return badMutation(type, `the bucket holds values of type ${type}, so use apply instead of increment() or "count"`)
     if (known === undefined) return badMutation(type, `${shown(name)} is not an operation`)
     if (!allowed[type].includes(known)) return badMutation(type, `a ${type} has no operation ${shown(name)}`)
     const parsed = type === 'map' ? mapSteps(known, argument) : stepOf(known, undefined, argument, type)

@@ -38,6 +38,15 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     t.equal(hoursOf(await get('siblings')), hoursOf(each[0]!))
   })
 
+  await t.test('kv door: a count → the new number and its expiry; with Nats-Msg-Id → 400, and nothing is added', async t => {
+    const count = (headers: Record<string, string>) => ask(`update.${bucket}.hits`, { payload: '{"count": 2}', headers })
+    const first = await count({ 'Carillon-TTL': '3600' })
+    t.strictSame([String(first.payload), header(first, 'Carillon-TTL')], ['2', '3600'])
+    const withId = await count({ 'Nats-Msg-Id': 'm1' })
+    t.match(String(withId.payload), /"status":400.*Nats-Msg-Id/)
+    t.equal(String((await count({})).payload), '4')
+  })
+
   await t.test('kv door: a key with dots → the rest of the subject', async t => {
     await ask(`put.${bucket}.a.b.c`, { payload: 'dots' })
     t.equal((await ask(`get.${bucket}.a.b.c`)).payload.toString(), 'dots')

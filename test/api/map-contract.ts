@@ -81,16 +81,17 @@ function programs({ value, operation }: BucketKind): fc.Arbitrary<Step[]> {
       record({ op: oneOf('set', 'put'), key, value, ttl, ifAny: seldom }),
       record({ op: oneOf('create', 'update'), key, value, ttl }),
       record({ op: oneOf('apply'), key, operation, ttl }),
+      record({ op: oneOf('increment'), key, by: count, ttl }),
       record({ op: oneOf('touch'), key, ttl: oneOf(...seconds) })
     ]
   }
   const call = fc.oneof(
-    record({ op: oneOf('get', 'get', 'has'), key }),
+    record({ op: oneOf('get', 'get', 'get', 'has', 'take'), key }),
     record({ op: oneOf('delete'), key, ifAny: seldom }),
     ...writes([0, hour, 3 * hour], [undefined, 'keep'])
   )
   const calls = fc.array(
-    call.filter(({ op }) => op !== 'has' && op !== 'update'),
+    call.filter(({ op }) => !['has', 'update', 'increment', 'take'].includes(op)),
     { maxLength: 4 }
   )
   const range = record({ prefix, from: bound, to: oneOf(undefined, 'b'), limit: oneOf(undefined, 1, 2) })
@@ -147,7 +148,8 @@ class Run {
   /** Increments and additions that travel together may reach different owners. Only later reads must show all of them. */
   #promised(step: Step, result: unknown): unknown {
     const of = (call: KeyCall, value: unknown): unknown => {
-      const commutes = call.op === 'apply' && !('set' in call.operation || 'remove' in call.operation)
+      const commutes =
+        call.op === 'increment' || (call.op === 'apply' && !('set' in call.operation || 'remove' in call.operation))
       return this.#isCluster && commutes && typeof value !== 'string' ? 'applied' : value
     }
     if (step.kind === 'batch' && Array.isArray(result)) return step.calls.map((call, at) => of(call, result[at]))
@@ -191,6 +193,12 @@ class Run {
     switch (call.op) {
       case 'get':
         return this.#shown(await bucket.get(key))
+      case 'take':
+        return this.#shown(await bucket.take(key))
+      case 'increment': {
+        const { value, expiresMs = Number.POSITIVE_INFINITY } = await bucket.increment(key, { by: call.by, ttl: call.ttl })
+        return shown({ value, endSeconds: (expiresMs - this.#startMs) / 1_000 })
+      }
       case 'has':
         return bucket.has(key)
       case 'delete':
@@ -235,7 +243,7 @@ class Run {
   /** On a starved machine, hosts may consider each other down. The program is then dropped, and another is drawn. */
   #refusal(error: StoreError): string {
     fc.pre(!['unavailable', 'quorum_unavailable', 'overloaded', 'timeout'].includes(error.code))
-    if (!['bad_request', 'key_exists', 'precondition_failed'].includes(error.code)) throw error
+    if (!['bad_request', 'key_exists', 'precondition_failed', 'too_many_siblings'].includes(error.code)) throw error
     return error.code
   }
 

@@ -4,7 +4,8 @@ import type { PropertyChanges } from '../../model/bucket-properties.ts'
 
 /** A call on one key. `ifAny` stands for `ifMatch: '*'`. */
 export type KeyCall = { readonly key: string } & (
-  | { readonly op: 'get' | 'has' }
+  | { readonly op: 'get' | 'has' | 'take' }
+  | { readonly op: 'increment'; readonly by: number; readonly ttl: Ttl | undefined }
   | { readonly op: 'delete'; readonly ifAny: boolean }
   | { readonly op: 'touch'; readonly ttl: number }
   | { readonly op: 'set' | 'put'; readonly value: unknown; readonly ttl: Ttl | undefined; readonly ifAny: boolean }
@@ -22,6 +23,8 @@ export interface Range {
 interface Held {
   readonly value: unknown
   readonly endSeconds: number
+  /** An increment has written it, so a sibling hides it. */
+  readonly isCounted?: boolean
 }
 
 export const hour = 3_600
@@ -42,7 +45,8 @@ export class MapModel {
 
   call(call: KeyCall): unknown {
     const held = this.#live(call.key)
-    const [newest] = held
+    const visible = held.length > 1 ? held.filter(({ isCounted }) => !isCounted) : held
+    const [newest] = visible
     const { type, writes, resolver } = this.#properties
     const merges = type !== undefined && type !== 'consistent'
     const write = (value: unknown, ttl: Ttl | undefined, beside: readonly Held[] = []) =>
@@ -53,7 +57,19 @@ export class MapModel {
     }
     switch (call.op) {
       case 'get':
-        return held.map(shown)
+        return visible.map(shown)
+      case 'take':
+        this.#map.delete(call.key)
+        return visible.map(shown)
+      case 'increment': {
+        if (merges || resolver !== undefined) return 'bad_request'
+        if (visible.length > 1) return 'too_many_siblings'
+        const before = newest === undefined ? 0 : numberOf(newest.value)
+        if (before === undefined) return 'bad_request'
+        const endSeconds = this.#endOf(Number.isFinite(newest?.endSeconds) ? 'keep' : call.ttl, newest)
+        this.#map.set(call.key, [{ value: before + call.by, endSeconds, isCounted: true }])
+        return shown({ value: before + call.by, endSeconds })
+      }
       case 'has':
         return newest !== undefined
       case 'delete':
@@ -61,7 +77,7 @@ export class MapModel {
       case 'touch':
         this.#map.set(
           call.key,
-          held.map(({ value }) => ({ value, endSeconds: this.#endOf(call.ttl, newest) }))
+          held.map(each => ({ ...each, endSeconds: this.#endOf(call.ttl, newest) }))
         )
         return newest !== undefined
       case 'set':
@@ -106,6 +122,12 @@ export class MapModel {
     if (ttl === 'keep' && newest !== undefined) return newest.endSeconds
     return this.nowSeconds + ((typeof ttl === 'number' ? ttl : this.#properties.ttl) || Number.POSITIVE_INFINITY)
   }
+}
+
+function numberOf(value: unknown): number | undefined {
+  if (!(value instanceof Uint8Array)) return typeof value === 'number' ? value : undefined
+  const text = Buffer.from(value).toString('utf8').trim()
+  return /^-?(?:\d|[1-9]\d)$/.test(text) ? Number(text) : undefined
 }
 
 function applied(before: unknown, { increment, add, remove, set }: ValueOperation): unknown {

@@ -1,6 +1,7 @@
 import { isTouched } from '../../../model/deletes/clearing.ts'
 import { nextModifiedMs, shownDigest, shownRecord, stampIn, shownStampOf } from '../../../model/consistent/shown-value.ts'
-import { type Fault, fault } from '../../../model/fault.ts'
+import { afterCount, type Count } from '../../../model/count.ts'
+import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { bucketOf, lockBucket } from '../../../model/key.ts'
 import { type Sibling, stampOfTouch, stampOfWrite } from '../../../model/versions/siblings.ts'
 import type { TypedValue } from '../../../model/versions/value-coding.ts'
@@ -25,6 +26,8 @@ export interface DecidedRequest {
   readonly expiresMs: number
   /** Set if the request is no client's delete, but erases a value that had expired by this time. */
   readonly erasesByMs?: number | undefined
+  /** Set if the request adds to a number. */
+  readonly count?: Count | undefined
   /** Set for a write in a bucket with jobs. */
   readonly jobs?: JobTerms | undefined
 }
@@ -61,6 +64,7 @@ function stepOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: nu
   if (request.kind === 'get') return unchanged(before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && !hasExpired(before, wallMs)
+  if (decided.count !== undefined) return counted(decided.count, before, isLive, wallMs)
   const isFound = isLive && !(jobs !== undefined && findsNoValue(request, before))
   const refusal =
     refusalOf(request, before, isFound, jobs) ??
@@ -83,6 +87,16 @@ function stepOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: nu
   const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone }
   return { value: after, isChange: true, refusal: undefined }
+}
+
+/** The number needs no mark, since a consistent key has no concurrent versions. */
+function counted(count: Count, before: Sibling | undefined, isLive: boolean, wallMs: number): Step {
+  const after = afterCount(isLive ? before : undefined, count)
+  if (isFault(after)) return unchanged(before, after)
+  const { value, expiresMs } = after
+  const modifiedMs = stampOfWrite(nextModifiedMs(before, wallMs))
+  const next: Sibling = { vnode: 0, counter: 0, value, contentType: 'application/json', modifiedMs, expiresMs, tombstone: false }
+  return { value: next, isChange: true, refusal: undefined }
 }
 
 function erased(decided: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Step {

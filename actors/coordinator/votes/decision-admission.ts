@@ -1,10 +1,11 @@
-import { type Fault, fault } from '../../../model/fault.ts'
+import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { lockBucket } from '../../../model/key.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { gossipAgentOf } from '../../membership/gossip-protocol.ts'
 import { homelessFault } from '../../ring/handover.ts'
 import { knowsEnvelopes } from '../admission/job-exemptions.ts'
 import type { CoordinatorContext, CoordinatorState, Route, RoutedRequest } from '../coordinator-state.ts'
+import { countIn } from '../writes/count-terms.ts'
 import { expiresMsOf, noValue } from '../writes/put-terms.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { Decision } from './decision.ts'
@@ -27,7 +28,9 @@ export function decide(
   // A closed datacenter serves no consistent reads either: if it is cut off, another may have taken its buckets over.
   const unserved = state.gate.refusal ?? (isForLock ? undefined : homelessFault(route.bucket, home, route.view))
   if (unserved !== undefined) return unserved
-  const misuse = lockMisuse ?? misuseOf(routed, home, state)
+  const count = countIn(routed, state, context)
+  if (isFault(count)) return count
+  const misuse = lockMisuse ?? misuseOf(routed, count !== undefined, home, state)
   if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
   const decided: DecidedRequest = {
     request,
@@ -35,9 +38,13 @@ export function decide(
     deadlineMs,
     progress: routed,
     needed: routed.needs.needed,
-    stored: request.kind === 'put' ? state.compression.toStore(request, route.properties.compression, context) : noValue,
+    stored:
+      request.kind === 'put' && count === undefined
+        ? state.compression.toStore(request, route.properties.compression, context)
+        : noValue,
     expiresMs: expiresMsOf(routed, context),
     erasesByMs,
+    count,
     jobs: request.kind !== 'get' && knowsEnvelopes(route.properties, state) ? jobTermsOf(route, state, context) : undefined
   }
   state.unanswered++
@@ -63,9 +70,14 @@ function settleLockHome(saved: string | undefined, state: CoordinatorState, cont
 }
 
 /** @param home the datacenter that decides the bucket's keys */
-function misuseOf({ request }: RoutedRequest, home: string | undefined, state: CoordinatorState): string | undefined {
-  if (request.kind === 'put' && request.contentType === mutationType)
-    return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
+function misuseOf(
+  { request }: RoutedRequest,
+  isCount: boolean,
+  home: string | undefined,
+  state: CoordinatorState
+): string | undefined {
+  if (request.kind === 'put' && request.contentType === mutationType && !isCount)
+    return 'holds consistent values, whose only operation is {"count": n}: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)
     return `is consistent, and decided by the hosts of datacenter ${home}: send the request there`
   return request.kind !== 'get' && request.options.level === 'each_quorum' && state.senders.others.length > 0

@@ -38,6 +38,7 @@ export function answerEffect(
   const hasEtag = request.kind === 'put' && isChange && state.ring!.wire >= wireOfWrittenEtags
   const digest = hasEtag ? shownDigest(value!) : undefined
   const expires = value !== undefined && !value.tombstone && value.expiresMs !== 0
+  const counted = decided.count === undefined ? undefined : value
   const reply: Got | Written =
     request.kind === 'get'
       ? {
@@ -49,7 +50,17 @@ export function answerEffect(
           receipt,
           isExpired: expires ? isExpired : undefined
         }
-      : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
+      : {
+          kind: 'written',
+          context: seen,
+          strength: 'strong',
+          answered,
+          epoch,
+          receipt,
+          digest,
+          value: counted?.value,
+          expiresMs: counted?.expiresMs
+        }
   answer(request.replyTo, reply, state, context)
   if (decided.erasesByMs !== undefined) return
   const nowMs = context.now()

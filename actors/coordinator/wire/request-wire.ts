@@ -232,13 +232,16 @@ const written: MessageCodec<Written> = {
     writeContext(message.context, writer)
     if (message.value !== undefined || message.digest !== undefined) writer.bytes(message.value ?? noValue)
     if (message.digest !== undefined) writer.varint(message.digest)
+    if (message.digest !== undefined && message.expiresMs !== undefined) writer.f64(message.expiresMs)
   },
   read(reader) {
     const { strength, answered, epoch, receipt } = readReply(reader)
     const context = readContextFrom(reader)
-    const value = reader.remaining === 0 ? noValue : reader.bytes()
+    const bytes = reader.remaining === 0 ? noValue : reader.bytes()
+    const value = bytes.length === 0 ? undefined : bytes
     const digest = readLastNumber(reader)
-    return { kind: 'written', strength, answered, epoch, receipt, context, value: value.length === 0 ? undefined : value, digest }
+    if (reader.remaining === 0) return { kind: 'written', strength, answered, epoch, receipt, context, value, digest }
+    return { kind: 'written', strength, answered, epoch, receipt, context, value, digest, expiresMs: reader.f64() }
   }
 }
 

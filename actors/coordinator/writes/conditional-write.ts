@@ -219,7 +219,7 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
   const { type } = properties
   const isMutation = request.contentType === mutationType
   if (!isMergeable(type)) {
-    const detail = `the bucket ${bucket} holds plain values, which have no operations: put the whole value, or use a bucket of another type`
+    const detail = `the bucket ${bucket} holds plain values, whose only operation is {"count": n}: put the whole value, or use a bucket of another type`
     return fault('bad_request', detail)
   }
   if (request.ifMatch !== '' || (isMutation && isConditional(request))) {

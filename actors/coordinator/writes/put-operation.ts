@@ -400,7 +400,9 @@ export class PutOperation implements RequestInFlight {
   #fail(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
     assert(why.outcome === 'indeterminate' || this.#minted === undefined, 'a write that has a version is never called refused')
     noteRefused({ ...this.#ended(), fault: why }, state, context)
-    refuse(this.#routed.request.replyTo, why, state, context)
+    const { shared } = this.#basis
+    if (shared === undefined) refuse(this.#routed.request.replyTo, why, state, context)
+    else shared.fail(why, state, context)
     this.#endIfDone(state)
   }
 
@@ -409,6 +411,7 @@ export class PutOperation implements RequestInFlight {
     end(this, state)
     const routed = withPart(this.#routed, 'write', this.slots)
     const basis = this.#basis
+    assert(basis.shared === undefined, 'a write of several requests never starts over')
     switch (restart) {
       case 'forwarding':
         return passToFirst(routed, state, context)

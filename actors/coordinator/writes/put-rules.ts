@@ -41,7 +41,7 @@ export type PutEvent = 'asked' | 'minted' | 'crowded' | 'changed' | 'full' | 'ri
 export interface PutFacts {
   /** An earlier attempt has sent a version. */
   readonly hasWritten: boolean
-  /** An earlier attempt has found the key full. */
+  /** An earlier attempt has found the key full, or the write replaces all versions and so gains nothing from making room. */
   readonly hasMadeRoom: boolean
   /** Number of earlier attempts that lost by their stamp. */
   readonly restamps: number

@@ -6,6 +6,7 @@ import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
 import { isInternalKey, isProbeKey } from '../../../model/probe-key.ts'
 import { quorumOf, strength, weakerOf } from '../../../model/quorum.ts'
+import { countedType, unmarkedType } from '../../../model/versions/counted-versions.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { plainType, type TypedValue } from '../../../model/versions/value-coding.ts'
@@ -13,7 +14,7 @@ import { wireOfWrittenEtags } from '../../../model/wire-version.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { Replica } from '../../ring/ring-index.ts'
 import { valueAfter } from '../../vnode/writes/value-update.ts'
-import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { Counting, VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { WriteCondition } from '../../vnode/writes/write-condition.ts'
 import type { Accepted, DeleteRequest, PutRequest, Strength, Written } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type RoutedRequest } from '../coordinator-state.ts'
@@ -38,6 +39,8 @@ interface WriteContent {
   readonly condition?: WriteCondition | undefined
   /** Set if the request changes a mergeable value. */
   readonly update?: ValueUpdate | undefined
+  /** Set if the write adds to a plain number. */
+  readonly counting?: Counting | undefined
   /** What a delete keeps of a mergeable value: see `logOfDeleted`. */
   readonly log?: Uint8Array | undefined
   /** For a touch of plain values: what a quorum holds. */
@@ -64,21 +67,31 @@ interface Rereads {
   readonly contested?: (state: CoordinatorState, routed: RoutedWrite, written: CausalContext, context: CoordinatorContext) => void
 }
 
+/** Answers the requests that share a write. The write's own request is the first of them. */
+export interface SharedWrite {
+  /** @param reply what a single request would get */
+  accept(reply: Written, minted: Minted, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void
+  fail(why: Fault, state: CoordinatorState, context: CoordinatorContext): void
+}
+
 /** What earlier steps of the request have found. The rules see only `factsOf` it. */
 export interface WriteBasis extends WriteContent, ReadBefore, Rereads {
   /** Set if earlier attempts have sent a version: how many of them lost by their stamp, and the stamp to which the last one did. */
   readonly sent?: { readonly restamps: number; readonly rivalMs?: number }
+  readonly shared?: SharedWrite
 }
 
 export const plainBasis: WriteBasis = Object.freeze({})
 export const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
+const countedValue: TypedValue = Object.freeze({ ...noValue, contentType: countedType })
 
-export function factsOf({ request, route }: RoutedWrite, { sent, unexpired, renews, changed, contested }: WriteBasis): PutFacts {
+export function factsOf({ request, route }: RoutedWrite, basis: WriteBasis): PutFacts {
+  const { sent, unexpired, counting, renews, changed, contested } = basis
   const isClear = request.kind === 'delete' && request.clears !== undefined
   return {
     hasWritten: sent !== undefined,
-    hasMadeRoom: unexpired !== undefined,
+    hasMadeRoom: (unexpired ?? counting) !== undefined,
     restamps: sent?.restamps ?? 0,
     mayRecheck: changed !== undefined,
     mustWin: route.properties.resolver === 'last-write-wins' && renews === undefined && !isClear,
@@ -104,7 +117,7 @@ export function durabilityOf({ request, route, needs }: RoutedWrite): Durability
 /** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
 export function writeOf(
   routed: RoutedWrite,
-  { seen, condition, update, log, sent, renews, unexpired, expiresMs }: WriteBasis,
+  { seen, condition, update, counting, log, sent, renews, unexpired, expiresMs }: WriteBasis,
   standIn: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
@@ -116,9 +129,11 @@ export function writeOf(
   const stored =
     tombstone || renews !== undefined
       ? noValue
-      : update === undefined
-        ? state.compression.toStore(request, compression, context)
-        : updatedValue
+      : counting !== undefined
+        ? countedValue
+        : update === undefined
+          ? state.compression.toStore(unmarked(request), compression, context)
+          : updatedValue
   return {
     kind: 'write',
     key: request.key,
@@ -128,7 +143,8 @@ export function writeOf(
     context: update === undefined ? (seen ?? request.context) : undefined,
     condition,
     update,
-    replacesAll: !tombstone && request.mode === 'set',
+    counting,
+    replacesAll: !tombstone && (request.mode === 'set' || counting !== undefined),
     isSetImplied: !tombstone && request.isSetImplied,
     era,
     renews,
@@ -144,6 +160,11 @@ export function writeOf(
     standIn,
     replyTo
   }
+}
+
+function unmarked(given: TypedValue): TypedValue {
+  const contentType = unmarkedType(given.contentType)
+  return contentType === given.contentType ? given : { value: given.value, contentType }
 }
 
 /** A time to live of `limits.ttlSecondsMax` means that the value never expires, even if the bucket has a time to live. */
@@ -167,14 +188,15 @@ interface WriteQuorum {
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
   routed: RoutedWrite,
-  { update, renews, contested, read = 'strong', readWallMs }: WriteBasis,
-  { siblings, context: written }: Minted,
+  { update, renews, contested, read = 'strong', readWallMs, shared }: WriteBasis,
+  minted: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
   nowMs: number,
   state: CoordinatorState,
   context: CoordinatorContext
 ): void {
   const { request, route, needs } = routed
+  const { siblings, context: written } = minted
   const { view, wire } = state.ring!
   const { present } = route.set
   const grade = weakerOf(
@@ -198,18 +220,38 @@ export function acceptWrite(
     // A read finds the same digest, unless another replica has a version that this host lacks.
     digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
   }
+  if (shared !== undefined) return shared.accept(reply, minted, nowMs, state, context)
   answer(request.replyTo, reply, state, context)
-  if (isInternalKey(request.key)) return
-  state.figures.put.record((nowMs - routed.startedMs) / 1000)
-  if (request.kind === 'delete') state.figures.deleted.add()
-  if (state.door === undefined) return
   const { contentType } = request.kind === 'delete' ? noValue : update === undefined ? request : updatedValue
   const renewedType = renews?.versions.findLast(({ tombstone }) => !tombstone)?.contentType
+  noteAccepted(
+    routed,
+    renewedType === undefined ? unmarkedType(contentType) : plainType(renewedType),
+    written,
+    nowMs,
+    state,
+    context
+  )
+}
+
+/** Counts an acknowledged write, and tells the event publisher. */
+export function noteAccepted(
+  { request, startedMs }: RoutedWrite,
+  contentType: string,
+  written: CausalContext,
+  nowMs: number,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  if (isInternalKey(request.key)) return
+  state.figures.put.record((nowMs - startedMs) / 1000)
+  if (request.kind === 'delete') state.figures.deleted.add()
+  if (state.door === undefined) return
   context.send<Accepted>(state.door, {
     kind: 'accepted',
     key: request.key,
     operation: request.kind,
-    contentType: renewedType === undefined ? contentType : plainType(renewedType),
+    contentType,
     context: written
   })
 }

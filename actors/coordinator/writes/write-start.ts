@@ -1,5 +1,5 @@
 import { assert } from '../../../model/assertion.ts'
-import type { Fault } from '../../../model/fault.ts'
+import { type Fault, isFault } from '../../../model/fault.ts'
 import { isMergeable } from '../../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { wireOfSetsAndLocks } from '../../../model/wire-version.ts'
@@ -9,6 +9,8 @@ import { keepTtl } from '../option-table.ts'
 import { askedOf, needsOf } from '../request-needs.ts'
 import { isConditional } from '../request-route.ts'
 import { changeValue, setBasis, writeAfterRead } from './conditional-write.ts'
+import { startCount } from './count-batch.ts'
+import { countIn } from './count-terms.ts'
 import { listPut } from './put-list.ts'
 import { put } from './put-operation.ts'
 import { plainBasis, type RoutedWrite } from './put-terms.ts'
@@ -21,8 +23,13 @@ export function startWrite(state: CoordinatorState, given: RoutedWrite, context:
   const { type, writes } = given.route.properties
   assert(type !== 'consistent', 'a consistent key changes only by votes')
   const merges = isMergeable(type)
-  if (given.request.kind === 'put' && (merges || given.request.contentType === mutationType))
-    return changeValue(state, given as RoutedRequest<PutRequest>, context)
+  if (given.request.kind === 'put' && (merges || given.request.contentType === mutationType)) {
+    const count = merges ? undefined : countIn(given, state, context)
+    if (count === undefined) return changeValue(state, given as RoutedRequest<PutRequest>, context)
+    if (isFault(count)) return count
+    startCount(state, given as RoutedRequest<PutRequest>, count, context)
+    return undefined
+  }
   const routed = writes === 'replace' ? asSet(given) : given
   const basis = routed.request.kind === 'put' && routed.request.mode === 'set' ? setBasis : plainBasis
   if (needsRead(routed, merges, state)) writeAfterRead(state, routed, context)

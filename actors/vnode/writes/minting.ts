@@ -169,6 +169,7 @@ function stampToExceed(held: Sibling | undefined, received: Sibling | undefined,
   return held.modifiedMs + stepOf(received.modifiedMs, mayBeFine)
 }
 
+export const timeIsUp = fault('timeout', 'the time was up before the write could begin: try again', { outcome: 'refused' })
 const forgottenDots = fault(
   'unavailable',
   'the key has a value from a run that this host has forgotten, so it starts a new epoch: try again',
@@ -181,12 +182,13 @@ const unknownDots = fault(
 )
 
 /** What a write has read from a quorum, and merges into this replica. */
-export function quorumRecordOf({ update, renews, unexpired }: Write): Siblings | undefined {
-  return update?.known ?? renews ?? unexpired
+export function quorumRecordOf({ update, counting, renews, unexpired }: Write): Siblings | undefined {
+  return update?.known ?? counting?.known ?? renews ?? unexpired
 }
 
 export function withQuorumRecord(message: Write, known: Siblings): Write {
-  const { update, renews } = message
+  const { update, counting, renews } = message
+  if (counting !== undefined) return { ...message, counting: { ...counting, known } }
   if (update !== undefined) return { ...message, update: { ...update, known } }
   return renews === undefined ? { ...message, unexpired: known } : { ...message, renews: known }
 }

@@ -17,6 +17,7 @@ import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Replicate, VnodeReply, Write } from '../vnode-protocol.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { BusyKeys } from './busy-keys.ts'
+import { mintCounts } from './count-minting.ts'
 import { declineGrowth } from './declined-values.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import {
@@ -29,6 +30,7 @@ import {
   roomFault,
   sizeAfter,
   sizeOf,
+  timeIsUp,
   withQuorumRecord,
   withVersion,
   writtenContext
@@ -62,7 +64,6 @@ const beginsEpoch = fault(
   'this host has lost a write and is starting a new epoch: try again, or use another host',
   { outcome: 'refused' }
 )
-const timeIsUp = fault('timeout', 'the time was up before the write could begin: try again', { outcome: 'refused' })
 const readIsPurged = fault('unavailable', 'a value that this request has read was deleted and purged meanwhile: try again', {
   outcome: 'refused'
 })
@@ -105,6 +106,7 @@ function draftOf(state: WritingVnode, message: Write, before: Uint8Array | undef
   if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax) return beginsEpoch
   const admitted = state.floors.isAny ? admittedWrite(state, message, local) : message
   if (admitted === undefined) return readIsPurged
+  if (message.counting !== undefined) return mintCounts(admitted, local, context)
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs = mintedStampOf(message, local, state.busyKeys, context)

@@ -430,11 +430,12 @@ function batchTimedOut({ timeoutMs }: KeyCall): Fault {
   return fault('timeout', `no operation of the batch was served for ${timeoutMs} ms, so this one was not sent: try again`)
 }
 
-function overdue({ key, timeoutMs }: KeyCall, { first, length }: KeyLine, nowMs: number): Fault {
+function overdue({ key, kind, timeoutMs }: KeyCall, { first, length }: KeyLine, nowMs: number): Fault {
   const size = Math.round(nowMs - first!.sinceMs)
+  const counting = kind === 'update' ? 'use increment if the updates add to a number, ' : ''
   const detail =
     `${length} calls wait for their turn on the key ${shownKey(key)}, the first for ${size} ms, over the timeout of ` +
-    `${timeoutMs} ms: read the key with { ordered: false }, make fewer calls on it, or raise timeoutMs`
+    `${timeoutMs} ms: ${counting}read the key with { ordered: false }, make fewer calls on it, or raise timeoutMs`
   return fault('overloaded', detail, { limit: timeoutMs, size })
 }
 

@@ -59,7 +59,7 @@ export type UpdatedBy<T, R> = Updated<T> | (undefined extends R ? undefined : ne
  * Asking for a receipt makes a coordinator handle the read. It merges the replicas, repairs stale ones, and applies the bucket's
  * resolver.
  */
-const byCoordinator: QuorumOptions = Object.freeze({ receipt: true })
+export const byCoordinator: QuorumOptions = Object.freeze({ receipt: true })
 
 /**
  * Reads, changes and writes a value, on condition that the key has not changed meanwhile. If it has, the update starts over.

@@ -34,7 +34,8 @@ t.test('replies to writes with a digest → decoded with it; earlier releases do
   const digest = Number.MAX_SAFE_INTEGER
   for (const earlier of [
     { ...reply, kind: 'written', answered: 2, value: undefined },
-    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') }
+    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') },
+    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7'), digest: 9, expiresMs: 1_800_000_000_250 }
   ]) {
     const bytes = bytesOf({ ...earlier, digest })
     fits(t, codec.read(new Reader().open(bytes)), { ...earlier, digest })

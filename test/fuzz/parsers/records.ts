@@ -9,6 +9,7 @@ import { keyOfText } from '../../../model/key.ts'
 import { MalformedBytes } from '../../../model/versions/dot-codec.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
 import { mergeableTypes } from '../../../model/mergeable/bucket-type.ts'
+import { afterCount, amountIn } from '../../../model/count.ts'
 import { assignmentOf, mutationOf } from '../../../model/mergeable/mutation.ts'
 import { decodeOwed, encodeOwed } from '../../../model/repair/owed.ts'
 import { decodeRoots, encodeRoots } from '../../../model/repair/root-list.ts'
@@ -192,12 +193,16 @@ export const recordParsers: readonly FuzzedParser[] = [
               { increment: 5, id: 'client:7' },
               { add: ['a', { b: 1 }], remove: [1] },
               { set: true },
+              { count: -12 },
               { increment: { visits: 1 }, add: { tags: ['a'] }, set: { name: 'x' }, remove: { tags: ['b'] } }
             ])
           ),
     call(text) {
       const bytes = Buffer.from(text)
-      return mergeableTypes.flatMap(type => [mutationOf(bytes, type), assignmentOf(bytes, type)]).find(one => !isFault(one))
+      const asCount = [amountIn(bytes), afterCount({ value: bytes, expiresMs: 0 }, { by: 1, expiresMs: 0, keepsExpiry: false })]
+      return [...mergeableTypes.flatMap(type => [mutationOf(bytes, type), assignmentOf(bytes, type)]), ...asCount].find(
+        one => !isFault(one)
+      )
     }
   })
 ]
