@@ -34,12 +34,26 @@ t.test('replies to writes with a digest → decoded with it; earlier releases do
   const digest = Number.MAX_SAFE_INTEGER
   for (const earlier of [
     { ...reply, kind: 'written', answered: 2, value: undefined },
-    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') },
-    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7'), digest: 9, expiresMs: 1_800_000_000_250 }
+    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') }
   ]) {
     const bytes = bytesOf({ ...earlier, digest })
     fits(t, codec.read(new Reader().open(bytes)), { ...earlier, digest })
     fits(t, codec.read(new Reader().open(bytesOf(earlier))), { ...earlier, digest: undefined })
     t.same(bytes.subarray(0, bytesOf(earlier).length), bytesOf(earlier), 'the rest is as before')
+  }
+})
+
+t.test('the reply to a count → decoded with its expiry, also if that is never', async t => {
+  for (const expiresMs of [0, 1_800_000_000_250]) {
+    const counted = { kind: 'written', value: Buffer.from('7'), digest: 9, expiresMs } as const
+    const message = {
+      ...counted,
+      context: { vector: [7, 3], cloud: [] },
+      strength: 'strong',
+      answered: 2,
+      epoch: 'e',
+      receipt: undefined
+    }
+    fits(t, codec.read(new Reader().open(bytesOf(message))), counted)
   }
 })

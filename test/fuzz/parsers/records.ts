@@ -183,7 +183,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'mutation',
     share: 0.3,
-    covers: ['model/mergeable/mutation.ts'],
+    covers: ['model/count.ts', 'model/mergeable/mutation.ts'],
     make: draw =>
       draw.chance(0.2)
         ? hostileJson(draw)
