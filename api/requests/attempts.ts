@@ -20,6 +20,7 @@ import {
   identifyFailure,
   noRoom,
   notTaken,
+  overtaken,
   ownDoubt,
   type Request,
   unanswered,
@@ -362,6 +363,8 @@ export class Attempts {
 
   /** @returns false if that has to wait: the program was blocked, and `#resumed` is about to give the time back */
   #admit(window: RequestWindow<Request>): boolean {
+    const { waiting } = window
+    for (let old = waiting.overtaken; old !== undefined; old = waiting.overtaken) this.#foundNoRoom(old, overtaken)
     if (!window.canAdmit) return true
     const nowMs = this.#clock.now()
     if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
@@ -400,9 +403,9 @@ export class Attempts {
     this.#admitSoon()
   }
 
-  #foundNoRoom(request: Request): void {
+  #foundNoRoom(request: Request, refusalOf = noRoom): void {
     this.figures.refused += 1
-    if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
+    if (this.#bus.connected) return this.#giveUp(request, refusalOf(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
     this.#giveUp(request, withoutEffect(request, code, this.#withFailure('there is no connection to the cluster')))

@@ -17,6 +17,10 @@ const capacityKept = 0.95
 const slackFactor = 3
 /** In an overload, a call keeps its place if its timeout is this many times that of the newest call. */
 const patienceFactor = 1.25
+/** In an overload, a call is refused once it is this much older than the newest. Until then it blocks later calls on its key. */
+const passedMsMax = limits.admissionBurstMs
+/** Of this many periods, one refuses no passed calls. A pool of workers then gets an answer for each call, which ends the overload. */
+const periodsPerProbe = 4
 
 /** The waiting calls that the program made in one turn of the event loop. They are neighbours in the queue. */
 interface Turn<R> {
@@ -38,7 +42,7 @@ export interface Queued<R> {
  * The calls that wait for a place in a window. They are served in order, since any other order fails some that need not fail.
  * The newest turn goes first only if calls keep arriving faster than they are answered, and the queue has outgrown their timeout.
  * A burst or a pool of workers does not meet the first condition, and a short surge does not meet the second.
- * The calls of one turn always keep their order.
+ * The calls that are passed then are refused early. The calls of one turn always keep their order.
  * @see Maurer: Fail at Scale (ACM Queue, 2015), adaptive LIFO; docs/decisions/0056-bursts.md
  */
 export class WaitingCalls<R extends Queued<R>> {
@@ -58,6 +62,20 @@ export class WaitingCalls<R extends Queued<R>> {
   #worstMs = 0
   /** Whether the last call that was chosen has passed a burst. */
   #hasPassed = false
+  #emptiedMs = Number.NEGATIVE_INFINITY
+
+  /** Whether calls have been arriving faster than they were answered, for longer than a burst does that. */
+  get isGrowing(): boolean {
+    return this.size > 0 && this.#overloadedPeriods > 1
+  }
+
+  /** The oldest call, if newer ones have passed it for so long that it is to be refused. */
+  get overtaken(): R | undefined {
+    const oldest = this.#first
+    if (oldest?.turn === undefined || this.#overloadedPeriods % periodsPerProbe === 0) return undefined
+    const newest = this.#last!.turn!.first
+    return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > passedMsMax ? oldest : undefined
+  }
 
   add(request: R, nowMs: number): void {
     const turn = (this.#turn ??= { first: request, size: 0 })
@@ -104,13 +122,18 @@ export class WaitingCalls<R extends Queued<R>> {
     const newest = this.#last!.turn!.first
     if (this.#overloadedPeriods >= lastingPeriods && this.#capacity > 0)
       this.#worstMs = Math.max(this.#worstMs, (this.size + inFlight) / this.#capacity)
-    if (newest.timeoutMs < this.#worstMs && oldest.timeoutMs < patienceFactor * newest.timeoutMs) return newest
+    if (this.size === 1) this.#emptiedMs = nowMs
+    if (this.#passes(newest, oldest)) return newest
     if (this.#rate === 0) return oldest
     const neededMs = (this.size + inFlight) / this.#rate
     // New calls get only every second place, or a pool of workers would keep its own first calls waiting.
     const hasSlack = slackFactor * neededMs < oldest.deadlineMs - nowMs
     this.#hasPassed = !this.#hasPassed && hasSlack && oldest.turn.size >= burstMin
     return this.#hasPassed ? newest : oldest
+  }
+
+  #passes(newest: R, oldest: R): boolean {
+    return newest.timeoutMs < this.#worstMs && oldest.timeoutMs < patienceFactor * newest.timeoutMs
   }
 
   #measure(nowMs: number): void {
@@ -130,7 +153,9 @@ export class WaitingCalls<R extends Queued<R>> {
   }
 
   #link(request: R, ahead: R | undefined, behind: R | undefined, nowMs: number): void {
-    if (this.size++ === 0) {
+    // In an overload the queue is short, so one batch of answers may empty it for a moment.
+    const isStillOverloaded = request.timeoutMs < this.#worstMs && nowMs - this.#emptiedMs < limits.admissionTargetMs
+    if (this.size++ === 0 && !isStillOverloaded) {
       this.#rate = 0
       this.#beginPeriod(0, nowMs)
     }
@@ -144,4 +169,8 @@ export class WaitingCalls<R extends Queued<R>> {
     if (behind === undefined) this.#last = ahead
     else behind.ahead = ahead
   }
+}
+
+function madeMs<R>({ deadlineMs, timeoutMs }: Queued<R>): number {
+  return deadlineMs - timeoutMs
 }

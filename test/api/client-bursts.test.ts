@@ -5,7 +5,7 @@ import { noOptions } from '../../actors/coordinator/option-table.ts'
 import type { StoreError } from '../../api/requests/errors.ts'
 import type { StoreCore, StoreCoreOptions } from '../../api/requests/store-core.ts'
 import { type Queued, WaitingCalls } from '../../api/requests/waiting-calls.ts'
-import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, hostOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
@@ -103,7 +103,7 @@ t.test('overload: twice the capacity for five timeouts → the hosts go on servi
 })
 
 /** Makes `perTurn` calls every 10 ms. @returns how long each took; undefined if it failed */
-async function paced({ cluster, core }: ReturnType<typeof busyRig>, perTurn: number, forMs: number) {
+async function paced({ cluster, core }: ReturnType<typeof rigOf>, perTurn: number, forMs: number) {
   const { clock } = cluster
   const calls: Promise<number | undefined>[] = []
   for (let turn = 0; turn < forMs / 10; turn++) {
@@ -130,7 +130,7 @@ for (const perTurn of [45, 90])
       const tookMs = (await paced(rig, perTurn, 8_000)).slice(-300 * perTurn, -100 * perTurn).filter(ms => ms !== undefined)
       t.ok(tookMs.length > 5_500, `${tookMs.length} in 2 s, at 3,000 a second`)
       const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
-      t.ok(medianMs < 450, `${medianMs} ms, of which a full window takes 340`)
+      t.ok(medianMs < 150, `${medianMs} ms, although a full window takes 340`)
       const sent = rig.cluster.requests.map(({ request }) => request)
       const latest = new Map<string, number>()
       const swapped = sent.filter(({ key }, index) => {
@@ -155,10 +155,45 @@ for (const perTurn of [45, 90])
   t.test(`overload: ${perTurn / 30} times the capacity for 12 s, hosts that refuse → most of the capacity is quick`, async t => {
     const tookMs = (await paced(busyRig(10, 100), perTurn, 12_000)).filter(ms => ms !== undefined)
     const quick = tookMs.filter(ms => ms <= 1_000).length
-    t.ok(quick > 0.8 * 36_000, `${quick} within a second, of the 36,000 that the hosts could serve`)
+    t.ok(quick > 0.75 * 36_000, `${quick} within a second, of the 36,000 that the hosts could serve`)
     const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
     t.ok(medianMs < 400, `${medianMs} ms`)
   })
+
+t.test('overload: it lasts → calls that were passed are refused long before their timeout', async t => {
+  const rig = busyRig(10)
+  const { cluster, core } = rig
+  const refusedMs: number[] = []
+  const flood = paced(rig, 90, 6_000)
+  for (let atMs = 3_005; atMs < 5_000; atMs += 10)
+    cluster.clock.after(atMs, () => {
+      const startMs = cluster.clock.now()
+      core.put(putOf(keyAt(atMs)), noOptions, 2_000).catch(() => refusedMs.push(cluster.clock.now() - startMs))
+    })
+  await flood
+  t.ok(refusedMs.length > 100, `${refusedMs.length} of 200 calls were refused`)
+  t.ok(Math.max(...refusedMs) < 800, `the last after ${Math.max(...refusedMs)} ms`)
+})
+
+t.test('overload: it has ended → bursts that need longer than a passed call may wait are served in full', async t => {
+  const rig = busyRig(10)
+  await paced(rig, 90, 4_000)
+  for (let round = 0; round < 4; round++)
+    t.strictSame(await rig.cluster.settle(tally(puts(rig.core, 3_000, 2_000))), { ok: 3_000 })
+})
+
+t.test('overload: answers have become slow for another reason → the window does not stay narrow', async t => {
+  let delayMs = 0
+  const rig = rigOf((request, at, { message }) => {
+    if (message.kind === 'host-check') return undefined
+    const answer = () => (rig.cluster.reply(hostOf(at), request.replyTo, acceptAll(request)), rig.cluster.flush())
+    return void rig.cluster.clock.after(delayMs, answer)
+  })
+  rig.cluster.clock.after(500, () => (delayMs = 250))
+  // A window of 256 would carry 1,000 calls a second.
+  const served = (await paced(rig, 80, 10_000)).slice(-24_000, -8_000).filter(ms => ms !== undefined)
+  t.ok(served.length > 8_000, `${served.length} in 2 s`)
+})
 
 t.test('overload: it lasts → the newest call goes first after 1.5 s, and the order is tried again after 30 s', async t => {
   interface Call extends Queued<Call> {}
@@ -226,6 +261,23 @@ for (const [workers, forMs, slowPerTick] of [
     rig.dip(1_000, forMs, slowPerTick)
     t.strictSame(await pool(rig, workers, 13_000), { ok: 13_000 })
   })
+
+t.test('pool: it begins at the end of an overload → its refused calls do not keep the overload up', async t => {
+  const rig = busyRig(10)
+  const { clock } = rig.cluster
+  const flood = paced(rig, 90, 3_000)
+  const failedMs: number[] = []
+  let calls = 0
+  const work = async (): Promise<void> => {
+    await pause(clock, 2_500)
+    while (clock.now() < 9_000)
+      await rig.core.put(putOf(keyAt(calls++)), noOptions, 2_000).catch(() => void failedMs.push(clock.now()))
+  }
+  const workers = Promise.all(times(3_000, work))
+  await flood
+  await rig.cluster.settle(workers)
+  t.ok(failedMs.length > 0 && failedMs.at(-1)! < 6_000, `the last of ${failedMs.length} failed at ${failedMs.at(-1)} ms`)
+})
 
 t.test('pool: slightly more workers than can be served in time → only a few calls fail', async t => {
   const { ok = 0 } = await pool(busyRig(10), 4_950, 14_000)
