@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { ChangeOrder } from '../actors/membership/gossip-protocol.ts'
 import type { ChangeShown } from '../ops/admin.ts'
+import { zoneCostOf } from '../ops/cluster/host-remedies.ts'
 import { pause } from '../runtime/time/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
 import { describeCluster, askAdmin } from './connection/cluster-shapes.ts'
@@ -73,6 +74,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
         refuseUnused(command, ['--ignore-room'], 'without --now: give it to carillon commit')
       }
+      if (flags.abort !== true && flags.json !== true) await warnOfZones(terminal, flags, cluster, hosts)
       if (change.several !== undefined && hosts.length > 1) return change.several(terminal, flags, cluster, hosts)
       if (isStaged) return stageChange(terminal, flags, cluster, { change: 'leave', host })
       const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
@@ -101,6 +103,12 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
         throw new CommandFailure(`${host} stays in the cluster: see the hosts' logs for the reason`)
     })
   })
+}
+
+/** The hosts accept a change whatever it does to the zones. */
+async function warnOfZones({ output }: Terminal, { timeout }: Flags, cluster: Cluster, hosts: readonly string[]): Promise<void> {
+  const cost = zoneCostOf(await describeCluster(cluster, timeout), hosts)
+  if (cost !== undefined) await output.write(`warning: this ${cost}\n`)
 }
 
 /** A host that has left no longer answers. So if a poll fails, the list of members decides: a missing host has left. */

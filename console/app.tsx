@@ -19,7 +19,7 @@ import { OverviewPage } from './pages/overview.tsx'
 import { UsersPage } from './pages/users.tsx'
 import { Empty } from './parts/card.tsx'
 import { Ways } from './parts/concerns.tsx'
-import { HostNames } from './parts/host-name.tsx'
+import { WithHosts } from './parts/host-name.tsx'
 import { iconOf, Mark } from './parts/mark.tsx'
 import { WithCode } from './parts/notes.tsx'
 import { SilentHost } from './parts/silent-host.tsx'
@@ -97,7 +97,7 @@ export function App() {
   const problem = cluster.failure === undefined || access !== 'open' ? worst : ({ level: 'bad', title: 'No answer' } as const)
   useTab(problem?.level ?? 'good', [...(problem === undefined ? [] : [oneLine(problem.title, 60)]), page.title, name].join(' · '))
   return (
-    <HostNames.Provider value={(cluster.value?.hosts ?? []).map(host => host.name).sort(inOrder)}>
+    <WithHosts names={(cluster.value?.hosts ?? []).map(host => host.name).sort(inOrder)}>
       <header class="side">
         <div class="brand">
           <Mark />
@@ -129,7 +129,7 @@ export function App() {
           <TokenForm access={access} />
         )}
       </main>
-    </HostNames.Provider>
+    </WithHosts>
   )
 }
 

@@ -32,11 +32,14 @@ const meanings: Readonly<Record<Code, string>> = {
   no_cluster: 'the doctor cannot reach the cluster, or is refused',
   not_checked: 'hosts, jobs or groups could not be checked',
   host_slow: 'a host is up, but did not answer the command in time',
-  address_unknown: 'an address that the command was given does not answer, and no host advertises it',
+  address_unknown:
+    'an address that the command was given does not answer, no host advertises it, and no host that is down explains it',
   host_waiting: 'a newcomer waits for a plan, and has `waiting: true` in the list of hosts',
   healing_blocked: '[healing](healing.md) cannot replace or remove a host that is down',
   quorum_at_risk: 'partitions lose their quorum if one more host fails',
   zone_quorum: 'partitions lose their quorum if one [zone](zones.md) fails',
+  zones_uneven:
+    'the hosts of one [zone](zones.md#deploy-in-three-zones) hold at least a fifth more than those of another, for their weight',
   zone_missing: 'an owner seems to [lack its zone](zones.md#a-forgotten-zone)',
   unreachable: 'hosts that are up [do not reach each other](troubleshooting.md#who-reaches-whom)',
   links_blocked: 'hosts cannot connect to each other’s [ports](deployment.md#ports) for direct links',

@@ -1,4 +1,4 @@
-import { type DotClock, type RetiredId, retiredMs } from './record-store.ts'
+import { type DotClock, type GapCause, type RetiredId, retiredMs } from './record-store.ts'
 
 /**
  * The id and counter with which a data thread mints dots, from `HostIdentity.takeEpoch`. Plain data, so that it can be sent to
@@ -20,8 +20,9 @@ export interface DotClockOptions {
   readonly now: () => number
   /**
    * Requests a new epoch. The request is retried until it succeeds. The epoch is durable before `take` gets it, in a later turn.
+   * `take` returns why the old epoch has ended.
    */
-  readonly renew: (take: (epoch: Epoch) => void) => void
+  readonly renew: (take: (epoch: Epoch) => GapCause) => void
   /** Has this counter saved in the background, so that a run after a crash starts above it even if the clock went back. */
   readonly reserve?: (reached: Epoch) => void
 }
@@ -44,7 +45,8 @@ export class CountingDotClock implements DotClock {
   /** Value of `failures` when the current epoch began. */
   #failures: number
   #countersUntilSave = countersPerSave
-  #isAbandoned = false
+  /** Why the current epoch was abandoned, if it was. A loss outranks a move. */
+  #abandoned: GapCause | undefined
   #isRenewing = false
   #resumable: Epoch | undefined
   readonly #firstCounter: number
@@ -79,7 +81,7 @@ export class CountingDotClock implements DotClock {
   }
 
   get hasNoGaps(): boolean {
-    return !this.#isAbandoned && this.#options.failures() === this.#failures
+    return this.#abandoned === undefined && this.#options.failures() === this.#failures
   }
 
   get retired(): readonly RetiredId[] {
@@ -100,8 +102,8 @@ export class CountingDotClock implements DotClock {
     this.#counter = epoch.counter
   }
 
-  abandon(): void {
-    this.#isAbandoned = true
+  abandon(cause: GapCause): void {
+    if (this.#abandoned !== 'lost') this.#abandoned = cause
     this.#renew()
   }
 
@@ -118,12 +120,14 @@ export class CountingDotClock implements DotClock {
     if (this.#retired.length >= retiredMax) return
     this.#isRenewing = true
     this.#options.renew(epoch => {
+      const hasOnlyMoved = this.#abandoned === 'moved' && this.#options.failures() === this.#failures
       this.#isRenewing = false
       this.#retired.push({ vnode: this.#vnode, atMs: this.#options.now() })
       this.#vnode = epoch.vnode
       this.#counter = epoch.counter
       this.#failures = this.#options.failures()
-      this.#isAbandoned = false
+      this.#abandoned = undefined
+      return hasOnlyMoved ? 'moved' : 'lost'
     })
   }
 }

@@ -163,6 +163,9 @@ export class CorruptRecord extends Error {
   }
 }
 
+/** Why a thread lacks a write that it minted: it was `lost`, or it has `moved` to the new owners of its partition. */
+export type GapCause = 'lost' | 'moved'
+
 /**
  * Mints dots. No run uses a counter of an id that an earlier run may have used.
  *
@@ -180,8 +183,8 @@ export interface DotClock {
   readonly counter: number
   /** Whether everything that this id minted and that was acknowledged is still stored here. */
   readonly hasNoGaps: boolean
-  /** Something minted by this id may have been lost here. Requests a new id, which arrives in a later turn. */
-  abandon(): void
+  /** Something minted by this id may no longer be stored here. Requests a new id, which arrives in a later turn. */
+  abandon(cause: GapCause): void
   /** Writes work again. Requests a new id if the current one is not whole, and costs nothing otherwise. */
   recovered(): void
   /** Whether the thread uses only ids that had minted nothing before it started. */

@@ -1,7 +1,8 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
-import { awayNames } from '../../ops/cluster/host-states.ts'
+import { absentNames, awayNames } from '../../ops/cluster/host-states.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
+import type { MovesShown } from '../../ops/plans/moves.ts'
 import type { ChangeStaged, HealingShown } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/ring/fair-share.ts'
 import type { defaultZone } from '../../model/ring/teams.ts'
@@ -47,6 +48,24 @@ export function joinWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>,
   return 'A new host joins as soon as it starts, if the data fits on the disks and the cluster does not make newcomers wait.'
 }
 
+/** What keeps the change of the ring from ending, or newcomers from beginning theirs, as sentences. */
+export function moveWaits({ hosts, plan, health }: ClusterShown, { moves, blocked_by: blocking }: MovesShown): string[] {
+  const hostsWith = (code: string): string[] =>
+    health.reasons.flatMap(reason => (reason.code === code ? (reason.host ?? []) : []))
+  const joins = hosts.filter(({ name, waiting }) => waiting !== true && hostsWith('join_blocked').includes(name))
+  // Hosts of 0.9.0 only say that a join is blocked, and a join can be blocked before it has any moves.
+  const down = blocking ?? absentNames(hosts.filter(({ dc, partitions }) => partitions > 0 && joins.some(join => join.dc === dc)))
+  const what = joins.length === 0 ? 'The change' : `The join of ${listed(joins.map(({ name }) => name))}`
+  const full = moves.length === 0 ? [] : hostsWith('move_lacks_room')
+  const waits = [
+    down.length > 0 &&
+      `${what} waits for ${listed(down)}, which ${down.length === 1 ? 'is' : 'are'} down. It continues once ${down.length === 1 ? 'that host is' : 'those hosts are'} back, replaced or removed.`,
+    full.length > 0 && `The change waits for free space on ${listed(full)}.`,
+    moves.length > 0 && plan?.state === 'paused' && 'The plan is paused.'
+  ]
+  return waits.flatMap(text => (text === false ? [] : visible(text)))
+}
+
 export interface JoinEstimate {
   /** Partition replicas that the new host would take. */
   readonly replicas: number
@@ -57,20 +76,26 @@ export interface JoinEstimate {
 /** Importing its value would add the placement and its WebAssembly to the page. */
 const unnamedZone: typeof defaultZone = 'zone1'
 
-/** Estimates how much a new host would take over in a datacenter. @returns undefined if no host there owns anything */
+/** The zones of a datacenter's owners. The one with the least weight comes first, since it needs a host most. */
+export function zonesIn(hosts: readonly HostShown[], dc: string): string[] {
+  const weights = new Map<string, number>()
+  for (const { zone, weight } of ownersIn(hosts, dc)) weights.set(zone, (weights.get(zone) ?? 0) + weight)
+  return [...weights.keys()].sort().sort((one, other) => weights.get(one)! - weights.get(other)!)
+}
+
+function ownersIn(hosts: readonly HostShown[], dc: string): HostShown[] {
+  return hosts.filter(host => host.dc === dc && host.partitions > 0)
+}
+
+/** Estimates how much a new host would take over. @returns undefined if no host of its datacenter owns anything */
 export function joinEstimate(
   hosts: readonly HostShown[],
-  dc: string,
-  weight: number,
+  { dc, zone, weight }: Pick<HostShown, 'dc' | 'zone' | 'weight'>,
   { partitions, replicas, placement }: Pick<RingShown, 'partitions' | 'replicas' | 'placement'>
 ): JoinEstimate | undefined {
-  const owners = hosts.filter(host => host.dc === dc && host.partitions > 0)
+  const owners = ownersIn(hosts, dc)
   const [first] = owners
   if (first === undefined) return undefined
-  const zones = new Map<string, number>()
-  for (const { zone } of owners) zones.set(zone, (zones.get(zone) ?? 0) + 1)
-  // Assume that the host joins the zone with the fewest hosts, which keeps the zones balanced.
-  const zone = [...zones].toSorted((a, b) => a[1] - b[1])[0]?.[0] ?? first.zone
   const all = [...owners, { name: '', weight, zone }]
   const fair = Math.round(fairShares(all, partitions, replicas).at(-1)!)
   const total = partitions * Math.min(replicas, all.length)
@@ -78,7 +103,7 @@ export function joinEstimate(
   const areAlike = (owners.length > replicas ? owners : all).every(
     host => host.zone === unnamedZone && host.weight === first.weight
   )
-  if (placement !== 'teams' || !areAlike || fair === partitions) return { replicas: fair, total }
+  if (placement !== 'teams' || !areAlike || zone !== unnamedZone || fair === partitions) return { replicas: fair, total }
   // There the host gets about as much as if its team were complete.
   const completeTeams = Math.floor(owners.length / replicas)
   return { replicas: Math.round((partitions * weight) / (completeTeams * first.weight + weight)), total }

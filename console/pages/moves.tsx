@@ -1,10 +1,10 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
-import { costOfRemoval, mayRemove } from '../../ops/cluster/host-remedies.ts'
+import { costOfRemoval, mayRemove, zoneCostOf } from '../../ops/cluster/host-remedies.ts'
 import type { HealingShown, PlanShown } from '../../ops/plans/plan.ts'
-import { healingWords } from '../model/plan-words.ts'
+import { healingWords, moveWaits } from '../model/plan-words.ts'
 import { mayOperate } from '../model/rights.ts'
-import { counted, oneLine } from '../model/text.ts'
+import { counted, oneLine, visible } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
 import { ConfirmButton } from '../parts/confirm-button.tsx'
 import { JoinPreview } from '../parts/join-preview.tsx'
@@ -30,12 +30,13 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
   const moving = useMoves()
   if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
   const shown = plan.value?.plan ?? null
+  const isWaiting = moveWaits(cluster.value, moving).length > 0
   return (
     <>
       <h1>Moves and repair</h1>
-      {moving.moves.length > 0 && (
-        <Card title="Moving now">
-          <MoveProgress {...moving} />
+      {(isWaiting || moving.moves.length > 0) && (
+        <Card title={isWaiting ? 'Waiting to move' : 'Moving now'}>
+          <MoveProgress cluster={cluster.value} moving={moving} />
         </Card>
       )}
       <Card title="Planned changes">
@@ -108,14 +109,16 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
       )}
       <div class="buttons">
         {down.map(host => (
-          <RemoveButton key={host.uid} host={host} cost={costOfRemoval(cluster, host)} />
+          <RemoveButton key={host.uid} host={host} cluster={cluster} />
         ))}
       </div>
     </Card>
   )
 }
 
-function RemoveButton({ host: { name, partitions }, cost }: { readonly host: HostShown; readonly cost: string | undefined }) {
+function RemoveButton({ host, cluster }: { readonly host: HostShown; readonly cluster: ClusterShown }) {
+  const { name, partitions } = host
+  const [cost, zoneCost] = [costOfRemoval(cluster, host), zoneCostOf(cluster, [name])]
   return (
     <ConfirmButton
       isDanger
@@ -132,6 +135,7 @@ function RemoveButton({ host: { name, partitions }, cost }: { readonly host: Hos
         It must not come back with its old data.
       </p>
       {cost !== undefined && <p class="failure">This {cost}. Make sure that the host stays off.</p>}
+      {zoneCost !== undefined && <p class="failure">The removal {visible(zoneCost)}.</p>}
     </ConfirmButton>
   )
 }

@@ -109,8 +109,9 @@ function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'non
     return ['bad', `${state}, overloaded`]
   if (state === 'up' && host.ready === false)
     return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
+  if (state === 'joining' && has('join_blocked')) return ['warn', 'joining, blocked']
   if (state === 'up') return ['good', state]
-  if (state === 'left' || state === 'removed') return ['none', state]
+  if (state === 'spare' || state === 'left' || state === 'removed') return ['none', state]
   return [state === 'down' ? 'bad' : 'warn', state]
 }
 

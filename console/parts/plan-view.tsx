@@ -1,5 +1,6 @@
 import { bytesText, percentOf } from '../../api/wording.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { zoneCostOf } from '../../ops/cluster/host-remedies.ts'
 import type { MoveShown } from '../../ops/plans/moves.ts'
 import type { ChangeStaged, DiskShown, PlanShown, StepShown } from '../../ops/plans/plan.ts'
 import { lackOfRoomText } from '../../ops/plans/room-text.ts'
@@ -85,6 +86,10 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
   const loads = plan.loads.toSorted((one, other) => Math.abs(gainOf(other)) - Math.abs(gainOf(one)))
   const disks = (plan.disks ?? []).toSorted((one, other) => other.used_at_most - one.used_at_most)
   const lack = lackOfRoomText(plan)
+  const zoneCost = zoneCostOf(
+    cluster,
+    changes.flatMap(({ change, host }) => (change === 'leave' ? host : []))
+  )
   return (
     <>
       <p>
@@ -99,6 +104,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
       {lack !== undefined && (
         <p class="failure">There is too little room: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.</p>
       )}
+      {zoneCost !== undefined && <p class="failure">This plan {visible(zoneCost)}.</p>}
       {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
       <div class="plan">
         <BeforeAndAfter plan={plan} cluster={cluster} moves={moves} />

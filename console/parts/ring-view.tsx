@@ -4,6 +4,7 @@ import type { ClusterShown, PlaceShown, RingShown } from '../../ops/cluster/clus
 import { placementText } from '../../ops/cluster/mates-text.ts'
 import type { MovesShown } from '../../ops/plans/moves.ts'
 import { encodedKey } from '../model/key-name.ts'
+import { moveWaits } from '../model/plan-words.ts'
 import { firstPlace, mayUse } from '../model/rights.ts'
 import { movesText, reachableHosts, ringFacts } from '../model/ring-layout.ts'
 import { oneLine } from '../model/text.ts'
@@ -36,14 +37,23 @@ export function useMoves(): MovesShown {
   return usePoll<MovesShown>(`${ringPath}/moves`).value ?? { moves: [], bytes: 0 }
 }
 
-/** Nothing, unless replicas are moving. */
-export function MoveProgress({ moves, bytes }: MovesShown) {
-  if (moves.length === 0) return null
+/** Nothing, unless replicas are moving or waiting to move. */
+export function MoveProgress({ cluster, moving }: { readonly cluster: ClusterShown; readonly moving: MovesShown }) {
+  const { moves, bytes } = moving
   return (
-    <p class="moving">
-      <progress max={moves.length} value={moves.filter(({ copied }) => copied).length} aria-label="Moves" />
-      {movesText(moves)}, {bytesText(bytes)} so far.
-    </p>
+    <>
+      {moveWaits(cluster, moving).map(text => (
+        <p key={text}>
+          <Badge level="warn">waiting</Badge> {text}
+        </p>
+      ))}
+      {moves.length > 0 && (
+        <p class="moving">
+          <progress max={moves.length} value={moves.filter(({ copied }) => copied).length} aria-label="Moves" />
+          {movesText(moves)}, {bytesText(bytes)} so far.
+        </p>
+      )}
+    </>
   )
 }
 
@@ -91,7 +101,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
                 </li>
               ))}
             </ul>
-            <MoveProgress {...moving} />
+            <MoveProgress cluster={cluster} moving={moving} />
             <Legend members={cluster.hosts} hosts={drawn} reachable={reachable} chosen={chosen} choose={choose} />
             <p>Placement: {placementText(ring.value ?? {})}.</p>
             <MatesView owners={owners} chosen={highlighted} />

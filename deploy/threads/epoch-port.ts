@@ -1,8 +1,9 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { Log } from '../../runtime/log.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import type { Epoch } from '../../storage/dot-clock.ts'
+import type { DotClockOptions, Epoch } from '../../storage/dot-clock.ts'
 import type { HostIdentity } from '../../storage/directory/host-identity.ts'
+import type { GapCause } from '../../storage/record-store.ts'
 
 const retryMs = 1_000
 /** Pause between two epochs of a thread, so that losses in quick succession cost a single epoch. */
@@ -15,12 +16,7 @@ export function serveEpochs(port: MessagePort, index: number, identity: HostIden
   const thread = `data-${index}`
   const answer = (): EpochAnswer => {
     try {
-      const epoch = identity.takeEpoch(index)
-      log.warn(
-        { thread, vnode: epoch.vnode },
-        'a data thread begins a new epoch, because a write of the old one was lost, or moved away with its partition'
-      )
-      return { epoch }
+      return { epoch: identity.takeEpoch(index) }
     } catch (error) {
       return { error: error instanceof Error ? error.message : String(error) }
     }
@@ -49,8 +45,8 @@ export function settleEpochs(identity: HostIdentity, log: Log): void {
 }
 
 /** The data thread's side: the `renew` of its `CountingDotClock`. It retries until it gets an epoch. */
-export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) => void) => void {
-  let waiting: ((epoch: Epoch) => void) | undefined
+export function epochSource(port: MessagePort, log: Log): DotClockOptions['renew'] {
+  let waiting: ((epoch: Epoch) => GapCause) | undefined
   let isErrorLogged = false
   let takenMs = Number.NEGATIVE_INFINITY
   port.on('message', (answer: EpochAnswer) => {
@@ -59,7 +55,8 @@ export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) 
       waiting = undefined
       isErrorLogged = false
       takenMs = systemClock.now()
-      return take?.(answer.epoch)
+      if (take !== undefined) logNewEpoch(log, answer.epoch, take(answer.epoch))
+      return
     }
     if (!isErrorLogged)
       log.error({ error: answer.error }, 'a new epoch cannot be saved: writes continue, with larger contexts, until it can')
@@ -73,4 +70,9 @@ export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) 
     if (waitMs <= 0) port.postMessage('take')
     else setTimeout(() => port.postMessage('take'), waitMs).unref()
   }
+}
+
+function logNewEpoch(log: Log, { vnode }: Epoch, cause: GapCause): void {
+  if (cause === 'moved') log.debug({ vnode }, 'a data thread begins a new epoch, because partitions have moved to other hosts')
+  else log.warn({ vnode }, 'a data thread begins a new epoch, because this host has lost its copy of a write of the old one')
 }

@@ -98,13 +98,14 @@ export const clusterOperations = {
     reply: json('Moves', {
       moves: objects({ partition: whole(), host: text(), copied: flag() }),
       bytes: whole('Fetched so far'),
+      blocked_by: texts('Hosts that are down, and that the change waits for; absent if none'),
       cursor: nextCursor
     }),
     errors: [400],
     async handle(admin, { cursor }) {
-      const { moves, bytes } = await admin.moves()
+      const { moves, ...progress } = await admin.moves()
       const { rows, ...next } = pageOf(moves, cursor, ({ partition, host }) => `${String(partition).padStart(5, '0')} ${host}`)
-      return { moves: rows, bytes, ...next }
+      return { moves: rows, ...progress, ...next }
     }
   }),
   events: httpOperation({

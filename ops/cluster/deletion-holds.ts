@@ -35,7 +35,12 @@ const repair = way('start a repair', 'carillon repair')
 const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
   restore: ({ bucket }) => ({
     why: `a restore${bucket === undefined ? '' : ` of the bucket ${bucket}`} is open`,
-    remedy: [way('if no restore is running, run it again to its end, or give it up', 'carillon restore --close')]
+    remedy: [
+      way(
+        'if no restore is running, run it again to its end, or give it up, which leaves it incomplete',
+        'carillon restore --close'
+      )
+    ]
   }),
   host_away: ({ host }) => ({
     why: `${host} is down`,

@@ -1,4 +1,4 @@
-// Whether a host that is down can be removed, for the doctor and the console. It runs in a browser, too.
+// Whether a host can be removed, and at what cost, for the doctor and the console. It runs in a browser, too.
 import type { Outlook } from '../plans/plan.ts'
 
 /** The members of `HostShown` that remedies depend on. */
@@ -47,4 +47,31 @@ function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
 export function costOfRemoval(cluster: Hosts, host: HostOutline): string | undefined {
   if (mayLoseWrites(cluster, host)) return 'loses the writes that only hosts that are down have, and may free locks that are held'
   return mayRemove(cluster, host) ? undefined : 'leaves fewer hosts than a bucket has replicas'
+}
+
+/**
+ * What the zones lose if these hosts leave or are removed, as a clause that follows "which". Undefined if they lose nothing.
+ * Other hosts that are down or leaving count as gone, and newcomers count unless they wait for a plan that lacks them.
+ * @param called replaces the words `zone NAME`
+ */
+export function zoneCostOf(cluster: ClusterOutline, names: readonly string[], called?: string): string | undefined {
+  const { hosts, plan, hosts_needed: needed = 0 } = cluster
+  const planned = (...changes: string[]): string[] =>
+    (plan?.changes ?? []).flatMap(({ change, host }) => (changes.includes(change) ? host : []))
+  const [coming, going] = [planned('join', 'replace'), [...names, ...planned('leave')]]
+  const staying = hosts.filter(
+    ({ name, state, waiting }) =>
+      ['up', 'suspect', 'joining'].includes(state) && !going.includes(name) && (waiting !== true || coming.includes(name))
+  )
+  const costs = hosts.flatMap(({ name, dc, zone, partitions }) => {
+    if (!names.includes(name) || partitions === 0) return []
+    const others = staying.filter(host => host.dc === dc)
+    const zones = new Set(others.map(host => host.zone)).size
+    const [neighbour, second] = others.filter(host => host.zone === zone)
+    const place = called ?? `zone ${zone}`
+    if (neighbour === undefined)
+      return zones > 0 && zones < needed ? `leaves ${place} without a host, so keys can lose their quorum if one zone fails` : []
+    return second === undefined && zones > 1 && zones <= needed ? `leaves all data of ${place} on ${neighbour.name}` : []
+  })
+  return costs.length === 0 ? undefined : [...new Set(costs)].join(', and ')
 }

@@ -49,8 +49,24 @@ export function hasStopped(name: string, { health }: Reasoned): boolean {
   return health?.reasons.some(({ host, stopped }) => host === name && stopped === true) === true
 }
 
-/** The state for a table: `degraded` instead of `up` if the host's disk or network is slow. Early releases report no health. */
-export function stateWord({ name, state }: HostOutline, { health }: Reasoned): string {
+/** Whether a newcomer is held back, and does not wait on purpose. */
+export function isHeld({ health }: Reasoned, name: string): boolean {
+  const reasons = health?.reasons ?? []
+  return reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
+}
+
+/** Whether a newcomer waits on purpose, until a plan or healing needs it. */
+export function isSpare({ name, state, waiting }: HostOutline, cluster: Reasoned): boolean {
+  return state === 'joining' && waiting === true && !isHeld(cluster, name)
+}
+
+/**
+ * The state for a table: `degraded` instead of `up` if the host's disk or network is slow, and `spare` or `waiting` instead of
+ * `joining` if it has not begun to join. Early releases report no health.
+ */
+export function stateWord(host: HostOutline, cluster: Reasoned): string {
+  const [{ name, state, waiting }, { health }] = [host, cluster]
+  if (state === 'joining' && waiting === true) return isSpare(host, cluster) ? 'spare' : 'waiting'
   const isSlow = health?.reasons.some(({ code, host }) => host === name && (code === 'host_degraded' || code === 'network_slow'))
   return state === 'up' && isSlow === true ? 'degraded' : state
 }

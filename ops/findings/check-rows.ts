@@ -18,10 +18,11 @@ export interface GroupNamed {
 
 const consumersRemedy = ({ group, flags }: GroupNamed): Remedy => [
   way('start or add consumers'),
-  way('or, if the group is no longer used, remove it', `carillon groups remove ${group} ${flags}`)
+  way('or, if the group is no longer used, remove it, which discards its position', `carillon groups remove ${group} ${flags}`)
 ]
 
-const majorityWay = (lowering: string): Way => way('ask only for a majority', `carillon bucket set ${lowering}`)
+const majorityWay = (lowering: string): Way =>
+  way('ask only for a majority, which weakens what these requests guarantee', `carillon bucket set ${lowering}`)
 const otherwise = ({ text, commands }: Way): Way => ({ text: `or ${text}`, commands })
 
 /** The rows of the table of health for what the checks find in a cluster, and in the work of users' programs. */
@@ -78,7 +79,12 @@ export const checkRows = {
       // The cluster's own number of replicas cannot be changed.
       return replicas >= 3
         ? 'add hosts until there are 3'
-        : [way('with 3 hosts or more, raise the n of each bucket that is not consistent', 'carillon bucket set NAME n=3')]
+        : [
+            way(
+              'with 3 hosts or more, raise the n of each bucket that is not consistent, which takes more disk space',
+              'carillon bucket set NAME n=3'
+            )
+          ]
     }
   }),
   zone_quorum: checkRow<{ zones: number }>({
@@ -86,6 +92,12 @@ export const checkRows = {
     mayRefuse: false,
     cause: 'that zone holds too many of their copies',
     remedy: ({ zones }) => `add hosts in ${zones === 2 ? 'a third' : 'another'} zone`
+  }),
+  zones_uneven: checkRow<readonly Way[]>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'a host relieves only its own zone, so the smallest zone limits the capacity of the cluster',
+    remedy: ways => ways
   }),
   zone_missing: checkRow<Misplacement>({
     severity: 'warning',
@@ -135,7 +147,9 @@ export const checkRows = {
     cause: 'a host holds at most one replica of a key',
     remedy: ({ adding, lowering }) => [
       adding,
-      ...(lowering === undefined ? [] : [way('or ask for fewer replicas', `carillon bucket set ${lowering}`)])
+      ...(lowering === undefined
+        ? []
+        : [way('or ask for fewer replicas, so that hosts added later will not add copies', `carillon bucket set ${lowering}`)])
     ]
   }),
   bucket_resizing: checkRow<{ awaited: readonly string[] }>({
@@ -265,7 +279,7 @@ export const checkRows = {
     remedy: ({ group, flags }) => [
       way('fix its consumer'),
       way(
-        'or look up the keys, and give up on the change of one',
+        'or look up the keys, and give up on the change of one, which the group will then never handle',
         'carillon groups',
         `carillon groups skip ${group} KEY ${flags}`
       )

@@ -14,11 +14,12 @@ import { found, type HealthReason, reasonFindings, reasonOf } from './health-tab
 import { stallFindings } from './log-findings.ts'
 import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
-import { bucketFindings, lostReasons, riskFindings, zoneFindings } from './quorum-findings.ts'
+import { bucketFindings, lostReasons, riskFindings } from './quorum-findings.ts'
 import { outlookFindings } from './outlook-findings.ts'
 import { overloadFindings } from './overload-findings.ts'
 import { settingFindings } from './setting-findings.ts'
 import { userFindings } from './user-findings.ts'
+import { zoneFindings } from './zone-findings.ts'
 
 /**
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
@@ -79,7 +80,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
       .map(finding => withSilence(finding, about, silent)),
     ...silentFindings(about, silent),
     ...riskFindings(ring, about.hosts),
-    ...zoneFindings(ring, about.hosts),
+    ...zoneFindings(ring, about),
     ...outlookFindings(about),
     ...reachFindings(reach, checkup?.hosts ?? [], nowMs),
     ...versionFindings(about),
@@ -137,12 +138,33 @@ function withSilence(finding: Finding, about: ClusterShown, silent: readonly Sil
 
 /** The addresses that did not answer the caller, although the cluster does not miss their hosts. */
 function silentFindings(about: ClusterShown, silent: readonly SilentHost[]): Finding[] {
+  const aliases = aliasesIn(silent, about.hosts)
   return silent.flatMap(({ server, why }) => {
+    if (aliases.includes(server)) return []
     const there = about.hosts.filter(({ nats }) => addressIn(nats) === addressIn(server))
     if (there.length === 0) return found('address_unknown', { what: `no answer from ${server}`, why })
     const what = 'the other hosts consider it up, but it did not answer this command in time'
     return there.flatMap(host => (isAway(host) ? [] : found('host_slow', { what, why, hosts: [host.name] })))
   })
+}
+
+/**
+ * The silent addresses that no host advertises, and that are probably other names for hosts that are away. Each such host
+ * explains one address. If there are more addresses than that, only a port can tell which of them is its own.
+ */
+function aliasesIn(silent: readonly SilentHost[], hosts: readonly HostShown[]): string[] {
+  const servers = silent.map(({ server }) => server)
+  const isAt = (server: string, { nats }: HostShown): boolean => addressIn(nats) === addressIn(server)
+  const unknown = servers.filter(server => !hosts.some(host => isAt(server, host)))
+  const missed = hosts.filter(host => isAway(host) && host.successor === undefined && !servers.some(server => isAt(server, host)))
+  if (unknown.length <= missed.length) return unknown
+  const countLike = (server: string, urls: readonly string[]): number => urls.filter(url => portIn(url) === portIn(server)).length
+  const advertised = missed.map(({ nats }) => nats)
+  return unknown.filter(server => countLike(server, unknown) <= countLike(server, advertised))
+}
+
+function portIn(url = ''): string | undefined {
+  return /:(\d+)$/.exec(url)?.[1]
 }
 
 /** Host and port of a URL, which may lack the protocol. */

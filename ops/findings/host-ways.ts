@@ -3,8 +3,8 @@ import { counted, durationText, listed } from '../../api/wording.ts'
 import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
-import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
-import { absentNames, awayNames, hasStopped } from '../cluster/host-states.ts'
+import { type ClusterOutline, costOfRemoval, type HostOutline, zoneCostOf } from '../cluster/host-remedies.ts'
+import { absentNames, awayNames, hasStopped, isHeld, isSpare } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
 
@@ -30,12 +30,17 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
   const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
-  const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called.name)]
+  const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called)]
   return [
     way(start),
     ...(healing === undefined
       ? []
-      : [way(`or let the cluster heal: ${healingText(healing, durationText)}. To give it longer`, longerPause(healing))]),
+      : [
+          way(
+            `or let the cluster heal: ${healingText(healing, durationText)}. To give it longer, while its keys lack a copy`,
+            longerPause(healing)
+          )
+        ]),
     ...forGood.map(({ text, commands }, at) => way(`${at === 0 ? 'only' : 'or,'} if it will never return, ${text}`, ...commands))
   ]
 }
@@ -93,18 +98,21 @@ function healingPause({ healing, hosts }: ClusterOutline): string[] {
   return healing.seconds_postponed > 60 * pauseMinutes ? [] : [`carillon postpone ${pauseMinutes}m`]
 }
 
-function removingWays(cluster: ClusterOutline, host: HostOutline, name: string): Way[] {
+function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }: Called): Way[] {
   const cost = costOfRemoval(cluster, host)
   // A removal waits until all hosts that are down are named.
   const wait = absentNames(cluster.hosts).length > 1 ? '' : ' --wait'
-  if (cost !== undefined)
-    return [
-      way(`make sure that it stays off, and go on without it, which ${cost}`, `carillon remove ${name} --accept-loss${wait}`)
-    ]
+  const zoneCost = zoneCostOf(cluster, [host.name], zone === host.zone ? undefined : 'its zone')
+  const ofZones = (start: string): string => (zoneCost === undefined ? '' : `. ${start} ${zoneCost}`)
+  if (cost !== undefined) {
+    const text = `make sure that it stays off, and go on without it, which ${cost}${ofZones('It also')}`
+    return [way(text, `carillon remove ${name} --accept-loss${wait}`)]
+  }
   if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]
   // The cluster refuses to copy more data to disks that are full.
   if (cluster.health?.reasons.some(({ code }) => code === 'no_room') === true) return []
-  return [way('let the other hosts take over its data, if their disks have room', `carillon remove ${name}${wait}`)]
+  const text = `let the other hosts take over its data, if their disks have room${ofZones('This')}`
+  return [way(text, `carillon remove ${name}${wait}`)]
 }
 
 /** @param without the hosts that healing took out */
@@ -129,6 +137,15 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
   ]
 }
 
+/** Adds one host to the zone of `like`, or lets a spare of that zone join. */
+export function zoneWay(cluster: ClusterOutline, { name, dc, zone }: HostOutline, skipped: number): Way {
+  const spare = newcomersIn(cluster, dc).find(each => each.zone === zone && isSpare(each, cluster))
+  if (spare === undefined)
+    return way(`add a host to zone ${zone}, ${onNewMachine}`, hostCommand(cluster, freeName(cluster, name, skipped), zone, dc))
+  const text = `let ${spare.name} join zone ${zone}, if you can do without that spare${planCaveat(cluster)}`
+  return way(text, `carillon join ${spare.name}`, 'carillon commit --wait')
+}
+
 /** Has no command if a newcomer is there already, or if its join would wait for a dead host. @param owner any host of the ring */
 export function addingWay(cluster: ClusterOutline, owner: string | undefined, missing: number): Way {
   const text = `add ${counted(missing, 'host')}`
@@ -145,12 +162,6 @@ export function addingWay(cluster: ClusterOutline, owner: string | undefined, mi
 /** Whether a join would wait for a host that is down. A plan with that join would also block the host's replacement. */
 export function hasOutage({ hosts }: ClusterOutline, dc: string): boolean {
   return absentNames(hosts.filter(host => host.dc === dc)).length > 0
-}
-
-/** Whether a newcomer is held back, and does not wait on purpose. */
-export function isHeld({ health }: ClusterOutline, name: string): boolean {
-  const reasons = health?.reasons ?? []
-  return reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
 }
 
 function newcomersIn({ hosts }: ClusterOutline, dc: string): HostOutline[] {

@@ -1,18 +1,16 @@
 // The console makes these findings from its own, more frequent polls, so this runs in a browser, too.
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import type { ClusterShown, HostShown } from '../cluster/cluster.ts'
-import { awayNames } from '../cluster/host-states.ts'
+import { awayNames, isSpare } from '../cluster/host-states.ts'
 import { cannotHeal, obstacleOf } from '../plans/healing-text.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
-import { hasOutage, isHeld } from './host-ways.ts'
+import { hasOutage } from './host-ways.ts'
 
 /** What waits for an operator, but leaves the health of the cluster as it is. */
 export function outlookFindings(cluster: ClusterShown): Finding[] {
   const { hosts, healing } = cluster
-  const spares = hosts.filter(
-    ({ name, dc, state, waiting }) => state === 'joining' && waiting === true && !isHeld(cluster, name) && !hasOutage(cluster, dc)
-  )
+  const spares = hosts.filter(host => isSpare(host, cluster) && !hasOutage(cluster, host.dc))
   return [
     ...(healing?.state === 'blocked'
       ? found('healing_blocked', { what: cannotHeal, why: obstacleOf(healing), away: awayNames(hosts) })

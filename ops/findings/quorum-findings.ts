@@ -34,24 +34,6 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   return found('quorum_at_risk', { what, away }, { away, replicas: ring.replicas })
 }
 
-/**
- * Zones whose outage would leave partitions without a quorum, if the ring has several zones. With fewer than three replicas, a
- * single host does that, which `riskFindings` reports.
- */
-export function zoneFindings({ owners }: RingShown, hosts: readonly HostShown[]): Finding[] {
-  const zoneOf = new Map(hosts.filter(({ partitions }) => partitions > 0).map(({ name, zone }) => [name, zone]))
-  const zones = [...new Set(owners.flat().flatMap(name => zoneOf.get(name) ?? []))].sort()
-  if (zones.length < 2) return []
-  return zones.flatMap((zone): Finding[] => {
-    const held = owners.filter(
-      own => own.length >= 3 && own.filter(name => zoneOf.get(name) !== zone).length < quorumOf(own.length)
-    )
-    if (held.length === 0) return []
-    const detail = `${held.length} of ${counted(owners.length, 'partition')} lose their quorum if zone ${zone} fails`
-    return found('zone_quorum', detail, { zones: zones.length })
-  })
-}
-
 /** Buckets whose properties ask for more hosts than there are. */
 export function bucketFindings({ defaults, buckets }: CheckupShown, cluster: ClusterShown, ring: RingShown): Finding[] {
   const { hosts } = cluster

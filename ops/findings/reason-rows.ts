@@ -180,7 +180,9 @@ export const reasonRows = {
     cause: 'it fetches no more data, so that deletes keep working',
     remedy: ({ change }, { plan, hosts }) => [
       way(`enlarge its disk${absentNames(hosts).length > 0 ? '' : ', or delete keys'}; see ${roomPage}`),
-      way('or take the change back', ...(change === 'ring' && plan ? ['carillon abort'] : []))
+      change === 'ring' && plan
+        ? way('or take the change back, which also cancels the rest of the plan', 'carillon abort')
+        : way('or take the change back')
     ]
   }),
   /** `disk_of` is the newcomer itself, or an owner that would gain partitions. */

@@ -1,4 +1,5 @@
 import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
+import { isOnRing } from '../../actors/ring/participants.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/requests/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
@@ -18,6 +19,8 @@ export interface MovesShown {
   readonly moves: readonly MoveShown[]
   /** Bytes fetched so far. */
   readonly bytes: number
+  /** The hosts that are down, and without which the change cannot end; absent if none. Hosts of 0.9.0 and earlier leave it out. */
+  readonly blocked_by?: readonly string[]
 }
 
 export type HostTransfer = TransferStatus & { readonly host: string }
@@ -48,5 +51,12 @@ export function movesShown(view: RingView, transfers: readonly HostTransfer[]): 
         copied: hasCopied({ arrived }, arrival) || copied.get(name)?.has(partition) === true
       }))
   )
-  return { moves, bytes: current.reduce((sum, { bytes }) => sum + bytes, 0) }
+  const isNeeded = (host: HostView): boolean =>
+    !host.isReplaced && !host.isRemoving && (isOnRing(host) || moves.some(move => move.host === host.name))
+  const down = moves.length === 0 ? [] : view.hosts.filter(host => host.state === 'down' && isNeeded(host))
+  return {
+    moves,
+    bytes: current.reduce((sum, { bytes }) => sum + bytes, 0),
+    ...(down.length > 0 && { blocked_by: down.map(({ name }) => name) })
+  }
 }

@@ -372,6 +372,21 @@ t.test('the ring changes → a move is copied if its host says so or has arrived
   t.equal(bytes, 20)
 })
 
+t.test('the ring changes while a host is down → it blocks the change, unless it is being taken out or is a spare', async t => {
+  const blockersWith = (index: number, changes: object) => {
+    const hosts = ['up', 'joining', 'joining'].map((standing, at) => ({
+      name: 'abc'[at],
+      standing,
+      state: standing,
+      ...(at === index && { state: 'down', ...changes })
+    }))
+    return movesShown({ epoch: '0000abcd', moving: 7, hosts, owners: [[0]], future: [[1]] } as unknown as RingView, []).blocked_by
+  }
+  t.strictSame([blockersWith(0, {}), blockersWith(1, {})], [['a'], ['b']])
+  for (const blockers of [blockersWith(0, { isRemoving: true }), blockersWith(0, { isReplaced: true }), blockersWith(2, {})])
+    t.equal(blockers, undefined)
+})
+
 t.test('no replica answers a listing → only one that has the option strict advises leaving it out', async t => {
   const { ask, store } = await httpClusterRig(t)
   store.change('range-read', () => undefined)

@@ -143,7 +143,12 @@ export const ringSteps: Steps = {
 
     await t.test('a waiting host joins by a plan → the ring shows its moves while they run, and then its partitions', async t => {
       for (let key = 0; key < 100; key++) await api('PUT', `buckets/moved/keys/${key}`, randomBytes(6_000).toString('base64'))
+      await visit(page, 'Overview')
+      await page.getByRole('row', { name: /^host-4 spare / }).waitFor()
       await visit(page, 'Moves and repair')
+      await page.getByText('would move to it: 25 % of the data').waitFor()
+      await page.getByLabel('Its zone').selectOption('A new zone')
+      await page.getByText('would move to it: 33 % of the data').waitFor()
       await page.getByLabel('Plan a change').selectOption('A waiting host joins')
       await page.getByRole('button', { name: 'Show its effect' }).click()
       await page

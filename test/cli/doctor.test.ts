@@ -147,7 +147,7 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
         ['b', 'c', 'd']
       ]
     },
-    []
+    ['warning zones_uneven']
   ],
   ['another datacenter has another zone', { hosts: { d: { dc: 'dc2', zone: 'y' } }, owners: [['a', 'b', 'c']] }, []],
   ['a clock is 90 s ahead', { hosts: { c: { clock_offset_ms: 90_000 } } }, ['problem clock_apart c']],
@@ -499,6 +499,25 @@ t.test('doctor: an address of no host is silent → only a warning, which names 
   fits(t, findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
     { severity: 'warning', code: 'address_unknown', detail: /gone:7420: refused/, remedy: /CARILLON_SERVERS/ }
   ])
+})
+
+t.test('doctor: silent addresses of no host, while hosts are down → each of those hosts explains one', async t => {
+  const unknownOf = (hosts: Changes['hosts'], ...servers: string[]) =>
+    findingsOf({
+      nowMs,
+      cluster: clusterWith({ hosts: hosts! }),
+      silent: servers.map(server => ({ server, why: 'no' })),
+      local: undefined
+    })
+      .filter(({ code }) => code === 'address_unknown')
+      .map(({ headline }) => headline!.replace('no answer from ', ''))
+  const [oneDown, twoDown] = [{ b: { state: 'down' } }, { b: { state: 'down' }, c: { state: 'suspect' } }]
+  t.same(unknownOf(oneDown, 'b.example:4222'), [])
+  t.same(unknownOf(twoDown, 'b.example:7420', 'c.example:7420'), [])
+  t.same(unknownOf(oneDown, 'nats://b:7420', 'gone:7420'), ['gone:7420'], 'b is there under its own name')
+  t.same(unknownOf(oneDown, 'b.example:7420', 'gone:7421'), ['gone:7421'])
+  t.same(unknownOf(oneDown, 'b.example:7420', 'gone:7420'), ['b.example:7420', 'gone:7420'], 'either may be wrong')
+  t.same(unknownOf({ b: { state: 'down', successor: 'c' } }, 'gone:7420'), ['gone:7420'], 'a former identity')
 })
 
 t.test('doctor: a certificate expires → the remedy has the reload for systemd', async t => {

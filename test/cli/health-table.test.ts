@@ -39,6 +39,7 @@ interface Trouble {
   readonly pairs?: readonly object[]
   readonly jobs?: readonly object[]
   readonly groups?: readonly object[]
+  readonly owners?: readonly (readonly string[])[]
   readonly moves?: readonly object[]
 }
 
@@ -66,7 +67,7 @@ function factsOf(trouble: Trouble): ClusterFacts {
       health: { healthy: reasons.length === 0, reasons },
       ...trouble.about
     },
-    ring: { partitions: 4, replicas: 3, owners: names.map(name => names.filter(each => each !== name)) },
+    ring: { partitions: 4, replicas: 3, owners: trouble.owners ?? names.map(name => names.filter(each => each !== name)) },
     checkup: {
       hosts: names.map((name, at) => ({ host: name, ...checked, machine: { ...machine, ...machines[at] }, ...checkups[at] })),
       defaults: { n: 3, r: 0, w: 0 },
@@ -222,6 +223,7 @@ const troubles: Readonly<Record<string, Trouble>> = {
     jobs: [{ bucket: 'b', parked: 1, failing: 1, late: 1, oldest_due_ms: 9e6, oldest_failing_ms: 9e6 }],
     groups: [{ ...group, failing_count: 1, behind_ms: 9e6 }]
   },
+  'uneven zones': { hosts: [{ zone: 'a' }, { zone: 'b' }, { zone: 'c' }, { zone: 'a' }], owners: [['a', 'b', 'c']] },
   division: { hosts: [{}, {}, {}, { state: 'joining', dividing_share: 0.5 }] },
   outage: {
     reasons: [reasonOf('host_away', 'b', { state: 'down' }), reasons.no_room],

@@ -49,7 +49,7 @@ async function follow(t: Test, cluster: JobRig | Cluster | undefined, ...lines: 
   t.not(lines.length, 0)
   for (const line of lines) {
     const terminal = new TestTerminal(cluster instanceof JobRig ? undefined : cluster, chunksOf('y'))
-    if (line === 'top')
+    if (line.split(' ')[0] === 'top')
       terminal.output.write = async () => {
         terminal.interrupt()
       }
@@ -242,7 +242,7 @@ t.test('commands that need no fault → a real host accepts them', async t => {
   cluster.close = async () => {}
   await follow(t, cluster, 'status', 'top', 'plan', 'locks', 'replication', 'log --level warn', 'repair --wait')
   await follow(t, cluster, 'actors --host host-1', 'compact --host host-1', 'profile --host host-1 --thread data-0')
-  await follow(t, cluster, 'compact --divide --host host-1')
+  await follow(t, cluster, 'compact --divide --host host-1', 'top --busiest')
   // The doctor's status depends on the machine, such as on how full its disk is.
   const doctor = new TestTerminal(cluster)
   await run(doctor, 'doctor', '--json')

@@ -1,12 +1,15 @@
 import t from 'tap'
-import type { HostShown } from '../../ops/cluster/cluster.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import { stateWord } from '../../ops/cluster/host-states.ts'
+import { coloursOf } from '../../console/model/host-colours.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
-import { changeWords, joinEstimate, marginWords } from '../../console/model/plan-words.ts'
+import { changeWords, joinEstimate, marginWords, moveWaits, zonesIn } from '../../console/model/plan-words.ts'
 import { notableWork, waitWords, workSentence, workWords } from '../../console/model/work-words.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { defaultZone, seated } from '../../model/ring/teams.ts'
 import { newHost } from '../model/members.ts'
+import { fits } from '../patterns.ts'
 
 t.test('a change of a plan → what happens, in words', async t => {
   t.equal(changeWords({ change: 'join', host: 'd' }), 'd joins')
@@ -23,9 +26,13 @@ t.test('a new host joins → its share by weight, in its datacenter', async t =>
     ({ name, dc, zone: 'z', weight: 1, partitions }) as unknown as HostShown
   const hosts = [host('a', 'x', 256), host('b', 'x', 256), host('c', 'x', 256), host('d', 'y', 256), host('e', 'x', 0)]
   const ring = { partitions: 256, replicas: 3 }
-  t.strictSame(joinEstimate(hosts, 'x', 1, ring), { replicas: 192, total: 768 })
-  t.strictSame(joinEstimate(hosts, 'x', 100, ring), { replicas: 256, total: 768 }, 'at most one replica of each partition')
-  t.equal(joinEstimate(hosts, 'nowhere', 1, ring), undefined)
+  t.strictSame(joinEstimate(hosts, { dc: 'x', zone: 'z', weight: 1 }, ring), { replicas: 192, total: 768 })
+  t.strictSame(
+    joinEstimate(hosts, { dc: 'x', zone: 'z', weight: 100 }, ring),
+    { replicas: 256, total: 768 },
+    'at most one replica of each partition'
+  )
+  t.equal(joinEstimate(hosts, { dc: 'nowhere', zone: 'z', weight: 1 }, ring), undefined)
 })
 
 t.test(
@@ -38,12 +45,58 @@ t.test(
         const hosts = members.map(member => ({ ...member, partitions: 1 }) as unknown as HostShown)
         members.push(...seated(members, [newHost(`host-${at}`, at + 1, { zone: zones[at % zones.length]! })], ring))
         const taken = ringOf(members, ring).owners.filter(own => own.includes(`host-${at}`)).length
-        const estimate = joinEstimate(hosts, 'dc1', 1, ring)?.replicas ?? ring.partitions
+        const estimate =
+          joinEstimate(hosts, { dc: 'dc1', zone: zones[at % zones.length]!, weight: 1 }, ring)?.replicas ?? ring.partitions
         t.ok(Math.abs(estimate - taken) <= taken / 10, `${at} hosts in ${zones.join()}: ${estimate} for ${taken}`)
       }
     }
   }
 )
+
+t.test('a new host in each of uneven zones → its share depends on the zone, and the smallest zone comes first', async t => {
+  const hosts = ['a', 'b', 'c', 'a', 'b'].map(zone => ({ dc: 'x', zone, weight: 1, partitions: 1 }) as unknown as HostShown)
+  const ring = { partitions: 60, replicas: 3, placement: 'teams' } as const
+  t.same(zonesIn(hosts, 'x'), ['c', 'a', 'b'])
+  t.same(
+    ['a', 'c'].map(zone => joinEstimate(hosts, { dc: 'x', zone, weight: 1 }, ring)?.replicas),
+    [20, 30]
+  )
+})
+
+t.test('a change cannot end → what it waits for', async t => {
+  const hosts = [
+    { name: 'a', state: 'down', partitions: 9 },
+    { name: 'new', state: 'joining', partitions: 0 },
+    { name: 'spare', state: 'joining', partitions: 0, waiting: true }
+  ]
+  const moves = [{ partition: 0, host: 'new', copied: false }]
+  const waitsOf = (reasons: readonly object[], moving: object = {}, plan: object | null = null) =>
+    moveWaits({ hosts, plan, health: { reasons } } as unknown as ClusterShown, { moves, bytes: 0, ...moving })
+  const blocked = (host: string) => [{ code: 'join_blocked', host }]
+  fits(t, waitsOf(blocked('new'), { blocked_by: ['a'] }), [/^The join of new waits for a, which is down/])
+  fits(t, waitsOf(blocked('new')), [/^The join of new waits for a,/])
+  fits(t, waitsOf([], { blocked_by: ['a', 'b'] }), [/^The change waits for a and b, which are down/])
+  t.same(waitsOf([{ code: 'move_lacks_room', host: 'new' }]), ['The change waits for free space on new.'])
+  t.same(waitsOf([], {}, { state: 'paused' }), ['The plan is paused.'])
+  t.same([waitsOf([]), waitsOf(blocked('spare'), { moves: [] })], [[], []])
+})
+
+t.test('a newcomer → a spare if it waits on purpose', async t => {
+  const wordOf = (waiting: object, ...reasons: { code: string; host: string }[]) =>
+    stateWord({ name: 'new', state: 'joining', ...waiting } as HostShown, { health: { reasons } })
+  const held = { code: 'join_lacks_room', host: 'new' }
+  t.same([wordOf({}), wordOf({ waiting: true }), wordOf({ waiting: true }, held)], ['joining', 'spare', 'waiting'])
+})
+
+t.test('hosts come and go → the others keep their colours, and none is shared while one is free', async t => {
+  const first = coloursOf(['east', 'north', 'west'], new Map())
+  const next = coloursOf(['centre', 'north', 'west'], first)
+  t.same([next.get('north'), next.get('west'), new Set(next.values()).size], [first.get('north'), first.get('west'), 3])
+  const names = Array.from({ length: 10 }, (_, at) => `rack-${at}-host-1`)
+  t.equal(new Set(coloursOf(names, new Map()).values()).size, 10)
+  const numbered = coloursOf(['h1', 'h2', 'h3'], new Map())
+  t.equal(coloursOf(['h1', 'h3'], new Map()).get('h3'), numbered.get('h3'), 'a console that is opened after a removal agrees')
+})
 
 t.test('repair work → what runs; recurring tasks that cannot run are no backlog', async t => {
   const item = (job: string, state: string, ready: boolean, lost = 0) => {

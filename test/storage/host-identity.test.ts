@@ -8,7 +8,8 @@ import { lacksRun, type RunHistory, runsKeptMax, withRun, withTick } from '../..
 import { emptySiblings, merge, type Siblings, write } from '../../model/versions/siblings.ts'
 import { epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { CountingDotClock, reservedCounters } from '../../storage/dot-clock.ts'
+import { CountingDotClock, type DotClockOptions, reservedCounters } from '../../storage/dot-clock.ts'
+import type { GapCause } from '../../storage/record-store.ts'
 import { HostIdentity, type IdentityFile, type IdentityTerms, openIdentity } from '../../storage/directory/host-identity.ts'
 import fc from '../properties.ts'
 import { fits, throwsWith } from '../patterns.ts'
@@ -67,7 +68,7 @@ void t.test(
       t.equal(identity.takeEpoch(0).resumable, undefined)
     }
     const damaged = new CountingDotClock(open({}).takeEpoch(0))
-    damaged.abandon()
+    damaged.abandon('lost')
     damaged.resume()
     t.not(damaged.vnode, epoch.vnode)
   }
@@ -261,4 +262,25 @@ t.test('identity: another number of threads, an empty store or a run of an earli
   t.same([lists?.era, eraWith({})], [6, 7])
   const formers = [3, 4, 1].map(threads => new HostIdentity(file, saved => (file = saved), terms({ threads })).formerLists?.era)
   t.same(formers, [7, 7, undefined], 'a start that fails before its threads run ends no list')
+})
+
+void t.test('an epoch is abandoned → its end counts as a loss, unless its writes have only moved', async t => {
+  let failures = 0
+  let take: Parameters<DotClockOptions['renew']>[0]
+  const clock = new CountingDotClock(
+    { vnode: 1, counter: 0 },
+    { failures: () => failures, now: () => 0, renew: given => (take = given) }
+  )
+  const endAfter = (...events: readonly (GapCause | 'refused')[]): GapCause => {
+    for (const event of events) {
+      if (event === 'refused') failures++
+      else clock.abandon(event)
+    }
+    t.notOk(clock.hasNoGaps)
+    return take({ vnode: clock.vnode + 1, counter: 0 })
+  }
+  t.same(
+    [endAfter('lost', 'moved'), endAfter('moved', 'lost'), endAfter('moved', 'refused'), endAfter('moved', 'moved')],
+    ['lost', 'lost', 'lost', 'moved']
+  )
 })

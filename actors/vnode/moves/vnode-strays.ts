@@ -161,7 +161,7 @@ export class VnodeStrays {
     // The record must still be sent to another datacenter from here.
     if (this.#owed.isOwed(key, context)) return false
     // With each dot, an owner claims to know everything that its id has minted for the key. That is no longer true for this id.
-    if (counterSeen(contextOfBytes(record), dots.vnode) > 0) dots.abandon()
+    if (counterSeen(contextOfBytes(record), dots.vnode) > 0) dots.abandon('moved')
     this.#records.erase(key, record, writes.expect(), context)
     return true
   }

@@ -105,7 +105,7 @@ export class VnodeRepair {
     this.#corrupt.add()
     context.log.error({ partition: this.#partition, key: keyBytesOf(key).toString('base64url') }, message)
     // This thread may have lost a write that it minted for the key: see `DotClock`.
-    context.resources.dots.abandon()
+    context.resources.dots.abandon('lost')
     this.#tree.forget(key)
     tellRepairer(this.#partition, key, context)
     if (!this.#isReminding) context.after(remindMs, { kind: 'remind' })

@@ -14,7 +14,7 @@ t.test('votes: the host gets a lower id between its intent and its value → a n
   const rig = new CoordinatorRig({ dots })
   rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
   rig.put()
-  dots.abandon()
+  dots.abandon('lost')
   const ballots: Ballot[] = []
   for (let step = 0; step < 3; step++) {
     const asked = rig.vnodeRequests[0]?.message
