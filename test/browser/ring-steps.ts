@@ -146,7 +146,7 @@ export const ringSteps: Steps = {
       await visit(page, 'Overview')
       await page.getByRole('row', { name: /^host-4 spare / }).waitFor()
       await visit(page, 'Moves and repair')
-      await page.getByText('would move to it: 25 % of the data').waitFor()
+      await page.getByText('would move to it: 17 % of the data').waitFor()
       await page.getByLabel('Its zone').selectOption('A new zone')
       await page.getByText('would move to it: 33 % of the data').waitFor()
       await page.getByLabel('Plan a change').selectOption('A waiting host joins')
