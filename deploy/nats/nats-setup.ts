@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
   findNatsServer,
@@ -24,8 +24,6 @@ export interface InstallWay {
   readonly isLastResort?: boolean
   /** @throws {Error} the installation failed */
   install(signal: AbortSignal): Promise<void>
-  /** Lets other users run what was installed. */
-  share?(): void
 }
 
 export interface SetupOptions {
@@ -40,6 +38,8 @@ export interface SetupOptions {
   readonly replaces?: 'always' | 'once' | 'never'
   readonly clock?: Clock
   readonly environment?: NodeJS.ProcessEnv
+  /** Where other users find a copy of this user's download; null for nowhere. By default, only root has such a folder. */
+  readonly sharedFolder?: string | null
   readonly find?: typeof findNatsServer
   readonly ways?: (run: RunProgram, hasServer: boolean) => Promise<readonly InstallWay[]>
 }
@@ -54,7 +54,7 @@ const firstAnswerMsMax = 5_000
 /**
  * Finds the nats-server to use. If there is none, it is installed: as the pinned release in this user's own folder, or else with
  * apt (as root, or with sudo if it needs no password) or brew. An outdated one is used only if that release cannot be had, and
- * with a warning.
+ * with a warning. Root's download is copied for all users, even if it is from an earlier run.
  * @throws {Error} CARILLON_NATS_SERVER names an unusable program, or all installations failed; the message says what to do
  */
 export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary> {
@@ -64,6 +64,7 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
     replaces = 'always',
     clock = systemClock,
     environment = process.env,
+    sharedFolder = process.getuid?.() === 0 ? sharedNatsFolder : null,
     find = findNatsServer,
     ways = waysHere
   } = options
@@ -74,25 +75,29 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
       throw new Error(`CARILLON_NATS_SERVER cannot be used: ${error.message}. Correct it or unset it.`)
     })
   }
-  const failureNote = join(ownNatsFolder(environment), `nats-server-${pinnedVersion}.failed`)
+  const own = ownNatsFolder(environment)
+  const failureNote = join(own, `nats-server-${pinnedVersion}.failed`)
   const mayReplace = replaces === 'always' || (replaces === 'once' && !existsSync(failureNote))
   let found = await look().catch(() => undefined)
   const isSettled = (): boolean => found !== undefined && !(mayReplace && isStoppable(found))
   const tried: string[] = []
-  for (const way of isSettled() ? [] : await ways(programRunner(signal), found !== undefined)) {
+  const hadServer = isSettled()
+  for (const way of hadServer ? [] : await ways(programRunner(signal), found !== undefined)) {
     if (isSettled() || signal?.aborted === true) break
     if (way.isLastResort === true && found !== undefined && replaces !== 'always') continue
     say(`Installing nats-server (${way.name}) …`)
     try {
       await installWithin(way, found !== undefined && replaces === 'once' ? replaceMsMax : way.msMax, clock, signal)
       found = await look()
-      const failure = failureOf(() => way.share?.())
-      if (failure !== undefined) say(`Other users must run "npx carillon setup" themselves: ${failure.message}`)
     } catch (error) {
       tried.push(`${way.name} failed: ${reasonOf(error)}`)
     }
   }
   if (signal?.aborted === true) throw new Error('the set-up of nats-server was interrupted')
+  if (sharedFolder !== null && (await mayShare(own)) && !(hadServer && (await hasCurrentServer(sharedFolder)))) {
+    const failure = failureOf(() => shareRelease(own, sharedFolder))
+    if (failure !== undefined) say(`Other users must run "npx carillon setup" themselves: ${failure.message}`)
+  }
   if (found !== undefined && isStoppable(found)) {
     if (tried.length > 0) noteFailure(failureNote, tried)
     for (const line of tried) say(line)
@@ -107,6 +112,16 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
       'nats-server could not be installed. Install version 2.9 or newer (https://docs.nats.io/running-a-nats-service/introduction/installation), or set CARILLON_NATS_SERVER to the path of one.'
     ].join('\n')
   )
+}
+
+/** With sudo, the folder may belong to another user, who must not choose the program that all users run. */
+async function mayShare(own: string): Promise<boolean> {
+  return existsSync(own) && statSync(own).uid === process.getuid?.() && (await hasCurrentServer(own))
+}
+
+async function hasCurrentServer(folder: string): Promise<boolean> {
+  const found = await findNatsServer(undefined, undefined, [folder]).catch(() => undefined)
+  return found !== undefined && !isStoppable(found)
 }
 
 async function installWithin(way: InstallWay, msMax: number | undefined, clock: Clock, signal?: AbortSignal): Promise<void> {
@@ -141,14 +156,13 @@ function noteFailure(path: string, lines: readonly string[]): void {
 
 /** @param hasServer if so, the system's packages stay as they are, since other programs may use them */
 async function waysHere(run: RunProgram, hasServer: boolean): Promise<InstallWay[]> {
-  const folders = { own: ownNatsFolder(), shared: process.getuid?.() === 0 ? sharedNatsFolder : undefined }
-  return orderedWays(releaseFor(process.platform, process.arch), folders, hasServer ? [] : await packageWays(run))
+  return orderedWays(releaseFor(process.platform, process.arch), ownNatsFolder(), hasServer ? [] : await packageWays(run))
 }
 
 /** The release comes first, since packages are often outdated and change the system. If they fail too, it gets more time. */
 export function orderedWays(
   release: NatsRelease | undefined,
-  { own, shared }: { readonly own: string; readonly shared?: string | undefined },
+  own: string,
   packages: InstallWay[],
   firstMsMax = firstAnswerMsMax
 ): InstallWay[] {
@@ -156,10 +170,7 @@ export function orderedWays(
   const download = (answerMsMax?: number): InstallWay => ({
     name: release.url,
     msMax: downloadMsMax,
-    install: signal => installRelease(release, own, signal, answerMsMax),
-    share: () => {
-      if (shared !== undefined) shareRelease(own, shared)
-    }
+    install: signal => installRelease(release, own, signal, answerMsMax)
   })
   return packages.length === 0 ? [download()] : [download(firstMsMax), ...packages, { ...download(), isLastResort: true }]
 }

@@ -39,7 +39,8 @@ function machine(t: Test) {
       readyNatsServer({
         say: line => void messages.push(line),
         environment: { PATH: join(top, 'bin'), CARILLON_NATS_SERVER: given, XDG_DATA_HOME: top },
-        find: (named, path) => findNatsServer(named, path, [join(top, 'own')]),
+        find: (named, path) => findNatsServer(named, path, [join(top, 'own'), join(top, 'carillon/bin')]),
+        sharedFolder: null,
         ways: () => Promise.resolve(ways),
         ...options
       })
@@ -129,7 +130,7 @@ t.test('nats-server setup: none found → the download first, then the package, 
   await once(site.listen(0, '127.0.0.1'), 'listening')
   const base = `http://127.0.0.1:${(site.address() as AddressInfo).port}`
   const ways = (path: string, system: InstallWay) =>
-    orderedWays({ version: '1', url: base + path, member: '', sha256: '' }, { own: join(top, 'own') }, [system], 1)
+    orderedWays({ version: '1', url: base + path, member: '', sha256: '' }, join(top, 'own'), [system], 1)
 
   await rejectsWith(t, ready(ways('/gone', unwanted)), { message: /answered 404.*\nnats-server could not be installed/ })
   fits(t, messages.splice(0), [/gone/, /unwanted/, /gone/])
@@ -163,21 +164,45 @@ t.test('nats-server setup: a slow site and an outdated package → set-up downlo
   const packaged = join(top, 'bin/nats-server')
   const release = await servedRelease(t, top, (response, archive) => existsSync(packaged) && response.end(archive))
   const apt: InstallWay = { name: 'apt', install: async () => void fakeServer(packaged, '2.10.7') }
-  t.equal((await ready(orderedWays(release, { own: join(top, 'own') }, [apt], 1))).version, '2.15.1')
+  t.equal((await ready(orderedWays(release, join(top, 'own'), [apt], 1))).version, '2.15.1')
 })
 
 t.test('nats-server setup: with a shared folder → all users can run a copy; if that fails, it only says so', async t => {
   const { top, messages, ready } = machine(t)
   const release = await servedRelease(t, top, (response, archive) => response.end(archive))
-  const [own, shared] = [join(top, 'own'), join(top, 'shared/bin')]
+  const [own, shared] = [join(top, 'carillon/bin'), join(top, 'shared/bin')]
   const umask = process.umask(0o077)
-  await ready(orderedWays(release, { own, shared }, [])).finally(() => process.umask(umask))
+  await ready(orderedWays(release, own, []), '', { sharedFolder: shared }).finally(() => process.umask(umask))
   rmSync(own, { recursive: true })
   const { path } = await findNatsServer('', '', [shared])
   for (const each of [path, shared, dirname(shared)]) t.equal(statSync(each).mode & 0o777, 0o755)
 
-  t.equal((await ready(orderedWays(release, { own, shared: join(path, 'below a file') }, []))).version, '2.15.1')
+  t.equal((await ready(orderedWays(release, own, []), '', { sharedFolder: join(path, 'below a file') })).version, '2.15.1')
   fits(t, messages, [/^Installing/, /^Installing/, /^Other users must run "npx carillon setup"/])
+})
+
+t.test('nats-server setup: an earlier download → shared, unless it is outdated or the shared server is current', async t => {
+  for (const [downloaded, before, after] of [
+    ['2.14.1', undefined, '2.14.1'],
+    ['2.14.1', '2.10.7', '2.14.1'],
+    ['2.14.1', '2.15.1', '2.15.1'],
+    ['2.10.7', undefined, undefined]
+  ] as const) {
+    const { top, ready } = machine(t)
+    const sharedFolder = join(top, 'shared')
+    fakeServer(join(top, 'carillon/bin/nats-server'), downloaded)
+    if (before !== undefined) fakeServer(join(sharedFolder, 'nats-server'), before)
+    await ready([], '', { sharedFolder })
+    t.equal((await findNatsServer('', '', [sharedFolder]).catch(() => undefined))?.version, after)
+  }
+})
+
+t.test('nats-server setup: the download is in the folder of another user → it is not shared', async t => {
+  const { top, ready } = machine(t)
+  const own = dirname(fakeServer(join(top, 'carillon/bin/nats-server'), '2.14.1'))
+  t.capture(process as { getuid(): number }, 'getuid', () => statSync(own).uid + 1)
+  await ready([], '', { sharedFolder: join(top, 'shared') })
+  t.notOk(existsSync(join(top, 'shared')))
 })
 
 t.test('nats-server setup: no method works → an error with what was tried and what to do', async t => {
