@@ -18,7 +18,7 @@ import type { HostSettings, SettingName } from './configuration/configuration-sc
 import { type HostLogger, logInto } from './configuration/host-logger.ts'
 import { logToErrors } from './configuration/log-output.ts'
 import { lockData } from './disk/data-lock.ts'
-import { claimForProgram, departureOf, isAloneIn, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
+import { claimForProgram, departureOf, foundsCluster, isAloneIn, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, dataThreadsOf, type Spelling } from './disk/host-room.ts'
 import { setAsideIfHealed } from './disk/set-aside.ts'
@@ -94,6 +94,9 @@ export async function runHost(
   }
 }
 
+const foundingText =
+  'this host has founded a new cluster, because it had no data and join is not set. To add it to an existing cluster instead, stop it, empty its data directory, and set join'
+
 async function run(
   given: HostSettings,
   log: HostLog,
@@ -154,7 +157,9 @@ async function run(
     // The flags of `carillon host` are meant for the host, so its threads get them all.
     const launch = isInProgram ? ownLaunch(process) : undefined
     const host = new RunningHost(settings, tls, log, lock, identity, launch, embedding)
+    const founds = embedding === undefined && foundsCluster(settings)
     await host.start()
+    if (founds) log.info({ cluster: settings.cluster }, foundingText)
     if (embedding !== undefined) saveSettings(settings, log)
     return host
   } catch (error) {

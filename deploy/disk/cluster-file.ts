@@ -151,6 +151,11 @@ export function ownersBeside(directory: string): Member[] {
   return members.filter(each => each.name !== name && !isGone(each.state) && ['up', 'leaving'].includes(each.standing))
 }
 
+/** Whether a start with these settings founds a new cluster: the directory knows of none, and there is none to join. */
+export function foundsCluster({ data, join: seeds, gatewayJoin }: Configuration['settings']): boolean {
+  return seeds.length + gatewayJoin.length === 0 && !existsSync(stateFile(data, 'cluster'))
+}
+
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */
 export function isAloneIn(directory: string): boolean {
   return (

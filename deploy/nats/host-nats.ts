@@ -11,6 +11,7 @@ import type { ActorDescription } from '../../runtime/actor.ts'
 import { KindCounters } from '../../runtime/metrics/kind-figures.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { PinnedFiles } from '../../storage/directory/pinned-files.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
@@ -37,7 +38,16 @@ const keyAdvice =
 /** With a gateway, the name of the NATS cluster ends with the datacenter. So gossip never hears of a host with another `dc`. */
 const otherCluster = /cluster name "([^"]*)" does not match "([^"]*)"/
 
+/** A server that meets one of its own name tries again ten times a second, and each attempt breaks off with some other error. */
+const namesake = /Remote server has a duplicate name/
+const brokenRoute = /^\S+ - rid:\d+ - .*(?:Parse Error|parser ERROR|Error flushing)/
+/** For this long after such an attempt, broken routes are put down to it. */
+const namesakeMs = 10_000
+const namesakeAdvice =
+  'another running host has the same name: stop the newer one, and give it a name of its own and an empty data directory. carillon init --add prepares such a host'
+
 function adviceOn(text: string): string {
+  if (namesake.test(text)) return namesakeAdvice
   const [, one, other] = otherCluster.exec(text) ?? []
   if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server complains'
   return `a route between the NATS clusters ${one} and ${other} is refused: give a new host the same cluster and dc as the hosts in its join, and a gateway.port only if they have one`
@@ -61,15 +71,23 @@ const violation = /^(Publish|Subscription) Violation - (?:User "([^"]*)", )?.*?(
  * Handles the log lines of a nats-server. Errors, such as a refused certificate or secret, go to the host's log, which
  * counts those that repeat. Refused credentials are noted in the audit as well. Other lines are dropped.
  */
-export function natsComplaints(log: Log, metrics: Metrics, audit: Audit = noAudit): (line: string) => void {
+export function natsComplaints(
+  log: Log,
+  metrics: Metrics,
+  audit: Audit = noAudit,
+  clock: Clock = systemClock
+): (line: string) => void {
   const count = metrics.counter('nats_errors_total', 'Errors that the host’s own nats-server logged')
+  let namesakeUntilMs = Number.NEGATIVE_INFINITY
   return line => {
     const text = /\[(?:ERR|FTL)\] (.*)$/.exec(line)?.[1]
     if (text === undefined) return
     count.add()
     if (!emptyPart.test(text)) noteRefusal(audit, text)
     const said = withoutCredentials(text).slice(0, characterMax)
-    log[harmless.some(each => each.test(text)) ? 'debug' : 'warn']({ said }, adviceOn(text))
+    const isExplained = clock.now() < namesakeUntilMs && (namesake.test(text) || brokenRoute.test(text))
+    if (isExplained || namesake.test(text)) namesakeUntilMs = clock.now() + namesakeMs
+    log[isExplained || harmless.some(each => each.test(text)) ? 'debug' : 'warn']({ said }, adviceOn(text))
   }
 }
 

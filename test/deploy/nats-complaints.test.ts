@@ -3,6 +3,8 @@ import { natsComplaints } from '../../deploy/nats/host-nats.ts'
 import { noAudit, type Refusal } from '../../model/audit/audit.ts'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 
 t.test(
   'nats-server log: another host refuses connections → logged at debug level; other connection errors → as warnings',
@@ -24,6 +26,27 @@ t.test(
       logged.map(each => each.slice(0, 5).trim()),
       ['debug', 'debug', 'warn', 'debug', 'debug']
     )
+  }
+)
+
+t.test(
+  'nats-server log: another host has the same name → one warning says so, however long the routes keep breaking',
+  async t => {
+    const warnings: string[] = []
+    const clock = new VirtualClock()
+    const log: Log = { debug() {}, info() {}, error() {}, warn: (_, message) => void warnings.push(message) }
+    const handle = natsComplaints(log, new MetricRegistry(), noAudit, clock)
+    const ofRoute = (text: string): void => handle(`[17] [ERR] 10.0.0.2:52316 - rid:9 - ${text}`)
+    for (let second = 0; second < 60; second++) {
+      if (second % 20 === 0) ofRoute('Remote server has a duplicate name: "b"')
+      ofRoute(`processRemoteSub Parse Error: 'R $SYS.REQ.${second}'`)
+      clock.advance(1_000)
+    }
+    fits(t, warnings, [/^another running host has the same name/])
+    ofRoute('TLS route handshake error: bad certificate')
+    clock.advance(10_000)
+    ofRoute("processRemoteSub Parse Error: 'R a'")
+    t.same(warnings.slice(1), ['nats-server complains', 'nats-server complains'], 'other errors, and later ones, are logged')
   }
 )
 
