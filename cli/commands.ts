@@ -286,7 +286,7 @@ const secure = grouped('Secure', [
   {
     name: 'init',
     isPrivate: true,
-    summary: 'create certificates, secrets and settings for a new cluster',
+    summary: 'create certificates, secrets and settings for a new cluster or host',
     load: () => import('./commands/init.ts')
   },
   { name: 'token', isPrivate: true, summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },

@@ -1,12 +1,14 @@
 import { execFile } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
-import { join } from 'node:path'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
 import { certificateName } from '../../model/access/certificate-name.ts'
 import { isUserName } from '../../model/access/user-table.ts'
 import { patience } from '../../model/patience.ts'
+import { certificatesIn } from './host-tls.ts'
 
 export interface CertificateOrder {
   /** Created if missing, with access for this user only. */
@@ -40,10 +42,7 @@ const keyOptions = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1',
 export async function makeCertificates(order: CertificateOrder): Promise<string[]> {
   const { directory, hosts, names, users = [], cluster = '', days } = order
   const file = (name: string): string => join(directory, name)
-  const wanted = [
-    ...hosts.map(host => hostCertificate(host, [...new Set([host, ...names, ...ownNames])])),
-    ...users.map(user => userCertificate(cluster, user))
-  ]
+  const wanted = [...hosts.map(host => hostCertificate(host, names)), ...users.map(user => userCertificate(cluster, user))]
   const taken = wanted.flatMap(({ name }) => [`${name}.pem`, `${name}-key.pem`]).find(name => existsSync(file(name)))
   if (taken !== undefined) throw new Error(`${file(taken)} already exists: move it away, or omit it`)
   if (hosts.some(host => ['ca', 'ca-key'].includes(fileName(host))))
@@ -53,7 +52,7 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
     throw new Error(
       `${directory} contains ${hasCertificate ? 'ca.pem without ca-key.pem' : 'ca-key.pem without ca.pem'}: add the missing file, or remove the other`
     )
-  if (hasCertificate) await checkAuthority(file('ca.pem'), order)
+  if (hasCertificate) checkAuthority(file('ca.pem'), order)
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const work = await mkdtemp(join(directory, '.new-'))
   const made: string[] = []
@@ -69,7 +68,7 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
       await keep('ca.pem')
     }
     for (const each of wanted) {
-      await certify(work, each, days)
+      await certify(work, directory, each, days)
       await keep(`${each.name}-key.pem`)
       await keep(`${each.name}.pem`)
     }
@@ -79,14 +78,54 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
   }
 }
 
-async function checkAuthority(path: string, { days, warn }: CertificateOrder): Promise<void> {
-  const text = await readFile(path)
-  let endMs: number
+/** A host's certificate and its key, as PEM. */
+export interface IssuedCertificate {
+  readonly cert: string
+  readonly key: string
+}
+
+/**
+ * Creates a certificate for each host. The folder of the authority is only read, so it may be on a read-only medium.
+ * @throws {Error} one sentence: openssl is missing or fails, or the authority has expired
+ */
+export async function issueCertificates(
+  signer: string,
+  order: Pick<CertificateOrder, 'hosts' | 'days' | 'warn'>
+): Promise<IssuedCertificate[]> {
+  checkAuthority(join(signer, 'ca.pem'), order)
+  const work = await mkdtemp(join(tmpdir(), 'carillon-certificates-'))
   try {
-    endMs = Date.parse(new X509Certificate(text).validTo)
+    const issued: IssuedCertificate[] = []
+    for (const host of order.hosts) {
+      await certify(work, signer, { ...hostCertificate(host, []), name: 'host' }, order.days)
+      issued.push({
+        cert: await readFile(join(work, 'host.pem'), 'utf8'),
+        key: await readFile(join(work, 'host-key.pem'), 'utf8')
+      })
+    }
+    return issued
+  } finally {
+    await rm(work, { recursive: true, force: true })
+  }
+}
+
+/** Whether one of the certificates in `trusted` has the key of the authority in the folder `signer`. */
+export function isAuthorityAmong(signer: string, trusted: string): boolean {
+  const { publicKey } = authorityIn(join(signer, 'ca.pem'))
+  return certificatesIn(trusted, { key: 'tls.ca', path: 'ca.pem' }).some(each => each.publicKey.equals(publicKey))
+}
+
+function authorityIn(path: string): X509Certificate {
+  const text = readFileSync(path)
+  try {
+    return new X509Certificate(text)
   } catch {
     throw new Error(`${path} contains no certificate: restore the file, or use a new folder`)
   }
+}
+
+function checkAuthority(path: string, { days, warn }: Pick<CertificateOrder, 'days' | 'warn'>): void {
+  const endMs = Date.parse(authorityIn(path).validTo)
   const end = new Date(endMs).toUTCString()
   const advice = 'replace the authority, as docs/certificates.md describes'
   if (endMs < Date.now()) throw new Error(`the authority in ${path} expired on ${end}: ${advice}`)
@@ -123,7 +162,7 @@ interface Wanted {
 }
 
 function hostCertificate(host: string, names: readonly string[]): Wanted {
-  const shown = names.map(each => `${isIP(each) === 0 ? 'DNS' : 'IP'}:${each}`)
+  const shown = [...new Set([host, ...names, ...ownNames])].map(each => `${isIP(each) === 0 ? 'DNS' : 'IP'}:${each}`)
   return { name: fileName(host), subject: host, usages: 'serverAuth, clientAuth', names: shown }
 }
 
@@ -133,7 +172,7 @@ function userCertificate(cluster: string, user: string): Wanted {
   return { name: `user-${user}`, subject: user, usages: 'clientAuth', names: [`URI:${certificateName(cluster, user)}`] }
 }
 
-async function certify(work: string, { name, subject, usages, names }: Wanted, days: number): Promise<void> {
+async function certify(work: string, signer: string, { name, subject, usages, names }: Wanted, days: number): Promise<void> {
   await writeFile(
     join(work, `${name}.cnf`),
     `[req]
@@ -152,9 +191,9 @@ subjectAltName = ${names.join(', ')}
   )
   const request = ['-keyout', `${name}-key.pem`, '-out', `${name}.csr`, '-config', `${name}.cnf`]
   await openssl(work, ['req', '-new', ...keyOptions, ...request])
-  const signer = ['-CA', '../ca.pem', '-CAkey', '../ca-key.pem']
+  const signing = ['-CA', resolve(signer, 'ca.pem'), '-CAkey', resolve(signer, 'ca-key.pem')]
   const files = ['-in', `${name}.csr`, '-out', `${name}.pem`, '-extfile', `${name}.cnf`, '-extensions', 'extensions']
-  await openssl(work, ['x509', '-req', '-sha256', '-days', String(days), '-set_serial', serial(), ...signer, ...files])
+  await openssl(work, ['x509', '-req', '-sha256', '-days', String(days), '-set_serial', serial(), ...signing, ...files])
 }
 
 /** Random serial numbers are unique without a counter file. */
@@ -170,10 +209,10 @@ function fileName(host: string): string {
 }
 
 function openssl(directory: string, words: readonly string[]): Promise<void> {
-  return new Promise((resolve, reject) => {
+  return new Promise((done, reject) => {
     const old = process.umask(0o077)
     const child = execFile('openssl', [...words], { cwd: directory, timeout: patience.stepMs }, (error, _, stderr) => {
-      if (error === null) return resolve()
+      if (error === null) return done()
       const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
       const detail = stderr.trim().split('\n').slice(-2).join(' ').slice(0, 400)
       reject(

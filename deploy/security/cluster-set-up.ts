@@ -1,10 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import { copyFile, mkdir, readdir, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import { isToken } from '../../bus/bus.ts'
+import { stringify } from 'yaml'
 import { hostPort } from '../../bus/nats/nats-tls.ts'
-import { makeCertificates } from './certificates.ts'
+import { defaultConfigurationPath } from '../configuration/configuration-file.ts'
+import { issueCertificates, makeCertificates } from './certificates.ts'
+import { clientFile, createFolders, credentialFiles, type Files, settingsIn } from './host-folder.ts'
+import { foundingNames } from './known-hosts.ts'
 
 /** The ports that a new cluster can be given, each for the setting `NAME.port`, with what a host uses beyond loopback otherwise. */
 export const usualPorts = Object.freeze({ http: 7070, nats: 7420, links: 7520, route: 7620, monitor: 7820 })
@@ -41,68 +44,79 @@ export interface ClusterSetUp {
 
 /** Private file in the directory that holds the admin's token. */
 export const adminTokenFile = 'admin.token'
-/** Variables that lead commands to the cluster, for a shell or a systemd unit. The directory and each host's folder have it. */
-export const clientFile = 'client.env'
+/** First line of each carillon.yaml. */
+export const startComment = '# Start the host in this folder: carillon host'
 
 /** 256 bits. */
 const secretBytes = 32
 
 /**
  * Creates everything that the hosts of a new cluster need, in one folder per host: configuration, certificate and secrets. Git
- * and npm ignore the directory.
+ * and npm ignore the directory. If it fails, the directory is left empty or removed.
  * @throws {Error} with a message for the user
  */
-export async function setUpCluster({
-  directory,
-  cluster,
-  hosts,
-  zones,
-  days,
-  ports,
-  opsPort
-}: ClusterOrder): Promise<ClusterSetUp> {
+export async function setUpCluster(order: ClusterOrder): Promise<ClusterSetUp> {
+  const { directory } = order
   const present = await readdir(directory).catch(() => [])
   if (present.length > 0)
     throw new Error(
-      `${directory} is not empty: choose another directory. For another host of the same cluster, run carillon certificates ${join(directory, 'authority')}`
+      `${directory} is not empty: choose another directory. For another host of the same cluster, use --add instead of --hosts`
     )
-  await mkdir(directory, { recursive: true, mode: 0o700 })
+  const created = await mkdir(directory, { recursive: true, mode: 0o700 })
+  // This fails if another process has begun to fill the directory, so whatever is in it afterwards is ours.
   await writeSecret(join(directory, '.gitignore'), '*\n')
+  try {
+    return await fillDirectory(order)
+  } catch (error) {
+    const own = created === undefined ? (await readdir(directory)).map(name => join(directory, name)) : [directory]
+    for (const path of own) await rm(path, { recursive: true, force: true })
+    throw error
+  }
+}
+
+async function fillDirectory({ directory, cluster, hosts, zones, days, ports, opsPort }: ClusterOrder): Promise<ClusterSetUp> {
   const authority = join(directory, 'authority')
-  await makeCertificates({ directory: authority, hosts, names: [], days })
-  await copyFile(join(authority, 'ca.pem'), join(directory, 'ca.pem'))
+  await makeCertificates({ directory: authority, hosts: [], names: [], days })
+  const certificates = await issueCertificates(authority, { hosts, days })
+  const ca = await readFile(join(authority, 'ca.pem'), 'utf8')
   const [token, clusterSecret] = [secretText(), secretText()]
   const { nats, route } = { ...usualPorts, ...ports }
-  const client = `CARILLON_SERVERS=${hosts.map(each => `tls://${hostPort(each, nats)}`).join()}\nCARILLON_CLUSTER=${cluster}\n`
+  const client = clientText(
+    cluster,
+    hosts.map(each => `tls://${hostPort(each, nats)}`)
+  )
+  await writeFile(join(directory, 'ca.pem'), ca)
   await writeSecret(join(directory, adminTokenFile), `${token}\n`)
   await writeFile(join(directory, clientFile), client)
-  const names = namesOf(hosts)
+  const names = foundingNames(hosts)
   const folders = hosts.map((address, index) => ({ address, name: names[index]!, folder: join(directory, names[index]!) }))
-  for (const [index, { address, name, folder }] of folders.entries()) {
-    await mkdir(folder, { mode: 0o700 })
-    const made = join(authority, address.replaceAll(':', '_'))
-    await rename(`${made}.pem`, join(folder, 'host.pem'))
-    await rename(`${made}-key.pem`, join(folder, 'host-key.pem'))
-    await copyFile(join(authority, 'ca.pem'), join(folder, 'ca.pem'))
-    await writeSecret(join(folder, 'token'), `${token}\n`)
-    await writeSecret(join(folder, 'cluster-secret'), `${clusterSecret}\n`)
-    await writeFile(join(folder, clientFile), client)
+  const contents = folders.map(({ address, name, folder }, index): [string, Files] => {
     const others = hosts.filter(each => each !== address).map(each => hostPort(each, route))
-    await writeSecret(
-      join(folder, 'carillon.yaml'),
-      settingsText({
-        cluster,
-        name,
-        address,
-        zone: zones?.[index],
-        ports,
-        opsPort,
-        others,
-        isFirst: index === 0
-      })
-    )
-  }
+    const text = settingsText({ cluster, name, address, zone: zones?.[index], ports, opsPort, others, isFirst: index === 0 })
+    settingsIn(folder, text)
+    const files = {
+      [credentialFiles.tlsCert]: certificates[index]!.cert,
+      [credentialFiles.tlsKey]: certificates[index]!.key,
+      [credentialFiles.tlsCa]: ca,
+      [credentialFiles.tokenFile]: `${token}\n`,
+      [credentialFiles.clusterSecretFile]: `${clusterSecret}\n`,
+      [clientFile]: client,
+      [defaultConfigurationPath]: text
+    }
+    return [folder, files]
+  })
+  await createFolders(new Map(contents))
   return { token, hosts: folders, authority }
+}
+
+/** The content of `clientFile`. */
+export function clientText(cluster: string, servers: readonly string[]): string {
+  return `CARILLON_SERVERS=${servers.join()}\nCARILLON_CLUSTER=${cluster}\n`
+}
+
+/** A name may stand for an address that the machine itself does not have. */
+export function bindOf(address: string): string {
+  return isIP(address) === 0 ? '0.0.0.0' : address
 }
 
 function secretText(): string {
@@ -112,16 +126,6 @@ function secretText(): string {
 function writeSecret(path: string, text: string): Promise<void> {
   return writeFile(path, text, { mode: 0o600, flag: 'wx' })
 }
-
-/** Names each host after the first label of its address. If any label is invalid, reserved or repeated, numbers them instead. */
-function namesOf(hosts: readonly string[]): readonly string[] {
-  const labels = hosts.map(host => (isIP(host) === 0 ? host.split('.', 1)[0]! : ''))
-  const areUsable = new Set(labels).size === hosts.length && labels.every(label => isToken(label) && !reservedNames.has(label))
-  return areUsable ? labels : hosts.map((_, index) => `host-${index + 1}`)
-}
-
-/** Names that a host may not have, or that another folder uses. */
-const reservedNames: ReadonlySet<string> = new Set(['client', 'all', 'authority', 'localhost'])
 
 interface HostSettingsText {
   readonly cluster: string
@@ -142,10 +146,8 @@ function settingsText({ cluster, name, address, zone, ports, opsPort, others, is
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
     ...Object.entries(otherPorts).map(([door, port]) => `${door}: { port: ${port} }\n`)
   ]
-  return `# Start the host in this folder: carillon host
-name: ${name}
-cluster: ${cluster}
-bind: ${JSON.stringify(isIP(address) === 0 ? '0.0.0.0' : address)}
+  return `${startComment}
+${stringify({ name, cluster })}bind: ${JSON.stringify(bindOf(address))}
 advertise: ${JSON.stringify(address)}
 ${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
 http:

@@ -57,6 +57,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/disk/host-encryption.ts': own,
   'deploy/embedded/shared-folder.ts': own,
   'deploy/scale/kubernetes-actuator.ts': trusted,
+  'deploy/security/host-addition.ts': 'it parses only a file that configuration-file.ts has accepted',
   'deploy/traces/otlp-receiver.ts': trusted,
   'deploy/version.ts': own,
   'model/mergeable/apply.ts': own,
