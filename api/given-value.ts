@@ -1,5 +1,5 @@
 import { type Fault, fault, isFault } from '../model/fault.ts'
-import { type Key, keyLengthOf } from '../model/key.ts'
+import { type Key, keyLengthOf, pairTooLarge } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { type JsonMembers, textMember } from '../model/json-text.ts'
 import { jsonType } from './json-value.ts'
@@ -66,10 +66,5 @@ export function contentTypeFault(contentType: string): Fault | undefined {
 /** @returns a fault if the pair is too large */
 export function pairFault(key: Key, valueBytes: number, pairBytesMax: number): Fault | undefined {
   const size = keyLengthOf(key) + valueBytes
-  if (size <= pairBytesMax) return undefined
-  return fault('too_large', `key and value are ${size} bytes, over the limit of ${pairBytesMax}: split the value`, {
-    limit: pairBytesMax,
-    size,
-    outcome: 'refused'
-  })
+  return size > pairBytesMax ? pairTooLarge(size, pairBytesMax) : undefined
 }

@@ -138,3 +138,20 @@ export function keyInPartition(start: string, partition: number, partitions: num
 export function keyBase64Of(key: Key): string {
   return Buffer.from(key, 'latin1').toString('base64')
 }
+
+/**
+ * What to do about a size that exceeds `pairBytesMax`. It always names the setting, because a program that stores through a
+ * framework cannot change the value.
+ * @param size NaN if it is unknown
+ */
+export function pairAdvice(size: number, otherwise = 'split the value'): string {
+  return size > limits.pairBytesCeiling
+    ? `${otherwise}, since pairBytesMax cannot exceed ${limits.pairBytesCeiling}`
+    : `raise pairBytesMax, or ${otherwise}`
+}
+
+/** The refusal of a write that exceeds `pairBytesMax`. @param what precedes the size @param otherwise as for `pairAdvice` */
+export function pairTooLarge(size: number, limit: number, what = 'key and value are', otherwise?: string): Fault {
+  const detail = `${what} ${size} bytes, over the limit of ${limit}: ${pairAdvice(size, otherwise)}`
+  return fault('too_large', detail, { limit, size, outcome: 'refused' })
+}

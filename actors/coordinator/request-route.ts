@@ -1,6 +1,6 @@
 import { threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, partitionOf, positionOf } from '../../model/key.ts'
+import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, partitionOf, positionOf, pairTooLarge } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
@@ -99,10 +99,8 @@ export function requestFault(
   if (refusal !== undefined || request.kind !== 'put') return refusal
   const limit = context.resources.settings.pairBytesMax
   const size = keyLengthOf(request.key) + request.value.length
-  if (size > limit && !request.isRestore && !passesLimits(request, bucketIn(state, request.key).properties, state)) {
-    const detail = `key and value are ${size} bytes, over the limit of ${limit}: split the value`
-    return fault('too_large', detail, { limit, size, outcome: 'refused' })
-  }
+  if (size > limit && !request.isRestore && !passesLimits(request, bucketIn(state, request.key).properties, state))
+    return pairTooLarge(size, limit)
   if (request.contentType.length > limits.contentTypeCharactersMax) {
     const detail = `the content type is ${request.contentType.length} characters, over the limit of ${limits.contentTypeCharactersMax}: shorten it`
     return fault('bad_request', detail, { limit: limits.contentTypeCharactersMax, size: request.contentType.length })

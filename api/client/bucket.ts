@@ -4,6 +4,7 @@ import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
+import { pairTooLarge } from '../../model/key.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { live } from '../../model/versions/siblings.ts'
@@ -696,9 +697,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   #checkSize(key: Key, bytes: Uint8Array): void {
     const size = key.length - this.name.length - 1 + bytes.length
     const limit = this.#ports.pairBytesMax()
-    if (size <= limit) return
-    const detail = `key and value are ${size} bytes, over the limit of ${limit}: split the value, or store it elsewhere and its address here`
-    throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+    if (size > limit) throw errorOf(pairTooLarge(size, limit))
   }
 }
 

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { FastifyError, FastifyInstance } from 'fastify'
 import { type Fault, fault } from '../../model/fault.ts'
+import { pairAdvice } from '../../model/key.ts'
 import type { Log } from '../../runtime/log.ts'
 import { CorruptRecord, StoreError } from '../requests/errors.ts'
 import type { HttpReply, HttpRequest } from './exchange.ts'
@@ -77,10 +78,11 @@ function isUnreadable(error: Error): boolean {
 export function bodyFault(request: HttpRequest, { batchBytesMax, pairBytesMax }: HttpSettings): Fault {
   const isBatch = request.routeOptions.bodyLimit === batchBytesMax
   const limit = isBatch ? batchBytesMax : pairBytesMax
-  const what = isBatch ? 'a batch may have' : 'key and value together may have'
   // The limit applies to the decoded body, so the length of an encoded one is not reported.
   const size = Number(request.headers['content-encoding'] === undefined ? request.headers['content-length'] : undefined)
-  const detail = `the body is too large, as ${what} ${limit} bytes: split the ${isBatch ? 'batch' : 'value'}`
+  const detail = isBatch
+    ? `the body is too large, as a batch is limited to ${limit} bytes: split the batch`
+    : `the body is too large, as key and value together are limited to ${limit} bytes: ${pairAdvice(size)}`
   return fault('too_large', detail, Number.isFinite(size) ? { limit, size, outcome: 'refused' } : { limit, outcome: 'refused' })
 }
 

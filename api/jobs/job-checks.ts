@@ -1,4 +1,5 @@
 import { fault } from '../../model/fault.ts'
+import { pairTooLarge } from '../../model/key.ts'
 import { timeOf } from '../../model/jobs/job-pointer.ts'
 import { type JobRecord, stateOf } from '../../model/jobs/job-record.ts'
 import { errorOf } from '../requests/errors.ts'
@@ -18,10 +19,7 @@ export function checkMatch(wanted: string, record: JobRecord, etag: string): voi
 export function fitting(key: string, record: JobRecord, limit: number): JobRecord {
   const size = Buffer.byteLength(key) + largestBytesOf(record)
   if (size <= limit) return record
-  const detail =
-    `key, value and jobs need ${size} bytes with the room for errors, over the limit of ${limit}: ` +
-    'make them smaller, or spread the jobs over more keys'
-  throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+  throw errorOf(pairTooLarge(size, limit, 'key, value and jobs, with space for errors, need', 'spread the jobs over more keys'))
 }
 
 export function statusesOf(record: JobRecord, wallMs: number) {

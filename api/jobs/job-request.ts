@@ -1,4 +1,4 @@
-import { fault } from '../../model/fault.ts'
+import { pairTooLarge } from '../../model/key.ts'
 import type { JobOrder } from '../../model/jobs/job-record.ts'
 import { badRequest, errorOf } from '../requests/errors.ts'
 import { bad, ifMatchOf } from '../client/operation-options.ts'
@@ -28,10 +28,8 @@ const overheadBytes = 64 * 1024
 
 /** An optional member that is null counts as missing. @throws {StoreError} */
 export function jobRequestOf(bucket: string, body: Uint8Array, pairBytesMax: number): JobRequest {
-  if (body.length > pairBytesMax + overheadBytes) {
-    const detail = `the request has ${body.length} bytes, but key, value and jobs may have ${pairBytesMax}: make them smaller`
-    throw errorOf(fault('too_large', detail, { limit: pairBytesMax, size: body.length, outcome: 'refused' }))
-  }
+  if (body.length > pairBytesMax + overheadBytes)
+    throw errorOf(pairTooLarge(body.length, pairBytesMax, 'the request with key, value and jobs is', 'make them smaller'))
   const members = valid(membersOf(valid(jsonTextOf(body)), 'the request'))
   const op = valid(textMember(members, 'op'))
   if (op !== 'get' && op !== 'write') throw bad('"op"', op, 'get or write')

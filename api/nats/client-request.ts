@@ -10,7 +10,7 @@ import { areOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, isPointerBucket, type Key, keyFault, pointerBucketOf } from '../../model/key.ts'
+import { bucketFault, bucketOf, isPointerBucket, type Key, keyFault, pointerBucketOf, pairTooLarge } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
@@ -64,10 +64,7 @@ export function clientRequestOf(
   const { value, contentType, mode, ttlSeconds, countsAcks } = given
   if (!(value instanceof Uint8Array)) return fault('bad_request', 'the value is not binary: send bytes')
   const size = key.length - key.indexOf('\0') - 1 + value.length
-  if (size > (isMarked ? limits.pairBytesCeiling : pairBytesMax)) {
-    const detail = `key and value are ${size} bytes, over the limit of ${pairBytesMax}: split the value`
-    return fault('too_large', detail, { limit: pairBytesMax, size, outcome: 'refused' })
-  }
+  if (size > (isMarked ? limits.pairBytesCeiling : pairBytesMax)) return pairTooLarge(size, pairBytesMax)
   if (typeof contentType !== 'string' || !isContentType(contentType))
     return fault('bad_request', 'the content type is not 1 to 128 printable ASCII characters')
   if (mode !== 'put' && mode !== 'create' && mode !== 'set' && mode !== 'touch')

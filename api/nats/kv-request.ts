@@ -4,7 +4,7 @@ import type { QuorumOptions } from '../../actors/coordinator/coordinator-protoco
 import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, type Key, keyFault, keyLengthOf, keyOf } from '../../model/key.ts'
+import { bucketFault, type Key, keyFault, keyLengthOf, keyOf, pairTooLarge } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { idCharactersMax, mutationType, withDefaultId } from '../../model/mergeable/mutation.ts'
 import type { Session } from '../../model/session/session.ts'
@@ -282,10 +282,7 @@ function actionOf(operation: KvOperation, key: Key, given: Given, payload: Uint8
   if (operation === 'delete') return { kind: 'delete', key, context, ifMatch }
   if (operation === 'touch') return { kind: 'put', ...touchOf(key, given.options.ttlSeconds, ifMatch), context }
   const size = keyLengthOf(key) + payload.length
-  if (size > pairBytesMax) {
-    const detail = `key and value are ${size} bytes, over the limit of ${pairBytesMax}: split the value`
-    return fault('too_large', detail, { limit: pairBytesMax, size, outcome: 'refused' })
-  }
+  if (size > pairBytesMax) return pairTooLarge(size, pairBytesMax)
   return {
     kind: 'put',
     key,

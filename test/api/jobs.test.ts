@@ -228,7 +228,7 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   await refuses(set('a', 'mail', new Date() as never), /at: date/)
   await refuses(set('a', 'two words'), /name of a job/)
   await refuses(set('a', 'mail', {}, new Uint8Array(1)), /is bytes/)
-  await refuses(set('a', 'mail', {}, 'x'.repeat(10_000)), /over the limit of 10240/, 'too_large')
+  await refuses(set('a', 'mail', {}, 'x'.repeat(10_000)), /over the limit of 10240: raise pairBytesMax/, 'too_large')
   await refuses(
     orders.update('a', (_, jobs) => jobs.set('mail', 1)),
     /returned undefined/

@@ -115,7 +115,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
       { status: 201, op: 'create', key: 'batch 2' },
       { status: 400, code: 'bad_request', detail: /"fly"/ },
       { status: 404, op: 'get' },
-      { status: 413, code: 'too_large' }
+      { status: 413, code: 'too_large', detail: /pairBytesMax/ }
     ])
     const read = await batch({ keys: ['batch-1', 'batch 2'] }, { 'Carillon-Consistency': 'all' })
     fits(t, JSON.parse(read.payload.toString()).results, [
@@ -218,7 +218,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
   await t.test('kv door: a value over the limit → 413 with limit and size', async t => {
     const answer = await ask(`put.${bucket}.big`, { payload: Buffer.alloc(600_000) })
     t.equal(code(answer), '413')
-    fits(t, JSON.parse(answer.payload.toString()), { code: 'too_large', size: 600_003, limit: Number })
+    fits(t, JSON.parse(answer.payload.toString()), { code: 'too_large', size: 600_003, limit: Number, detail: /pairBytesMax/ })
     t.equal(code(await ask(`put.${bucket}`, { headers: { 'Carillon-Key': base64url('k'.repeat(513)) } })), '413')
   })
 

@@ -291,7 +291,7 @@ t.test('put: a pair over the limit → one sentence with the code and the figure
   t.equal(await run(terminal, 'put', 'a', '-'), 1)
   t.equal(
     terminal.err,
-    'carillon: key and value are 10301 bytes, over the limit of 10240: split the value, or store it elsewhere and its address here (too_large, limit 10240, size 10301)\n'
+    'carillon: key and value are 10301 bytes, over the limit of 10240: raise pairBytesMax, or split the value (too_large, limit 10240, size 10301)\n'
   )
 })
 

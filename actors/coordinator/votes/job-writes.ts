@@ -3,7 +3,7 @@ import { addedMemberOf, addsNothing, isBookkeeping } from '../../../model/jobs/b
 import { envelopeOf, jsonIn, largestBytesOf, recordIn, recordInVersion } from '../../../model/jobs/envelope.ts'
 import { deleted, emptyRecord, hasWork, type JobRecord, lacksValue } from '../../../model/jobs/job-record.ts'
 import { isTooDeep, jsonDepthMax } from '../../../model/json-text.ts'
-import { keyLengthOf } from '../../../model/key.ts'
+import { keyLengthOf, pairTooLarge } from '../../../model/key.ts'
 import type { Sibling } from '../../../model/versions/siblings.ts'
 import { plainVersion, type TypedValue } from '../../../model/versions/value-coding.ts'
 import type { DeleteRequest, PutRequest } from '../coordinator-protocol.ts'
@@ -109,8 +109,7 @@ function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): 
 function mergedIfFits(request: PutRequest, after: JobRecord, terms: JobTerms): JobWrite {
   const [size, limit] = [keyLengthOf(request.key) + largestBytesOf(after), terms.pairBytesMax]
   if (size <= limit || request.isRestore) return merged(after, terms)
-  const detail = `key, value and the key's jobs need ${size} bytes, over the limit of ${limit}: make the value smaller`
-  return { kind: 'refused', why: fault('too_large', detail, { limit, size, outcome: 'refused' }) }
+  return { kind: 'refused', why: pairTooLarge(size, limit, "key, value and the key's jobs need", 'make the value smaller') }
 }
 
 function deleteOf(request: DeleteRequest, before: JobRecord | undefined, terms: JobTerms, wallMs: number): JobWrite {

@@ -1,5 +1,5 @@
 import { type Fault, fault } from '../../../model/fault.ts'
-import { keyLengthOf } from '../../../model/key.ts'
+import { keyLengthOf, pairTooLarge } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { entryOf, kindOf, totalOf } from '../../../model/mergeable/entry.ts'
@@ -39,14 +39,11 @@ export function updateFault(
   if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
   const known = merge(decodeSiblingsOrEmpty(before ?? nothing), message.update?.known ?? emptySiblings)
   if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
-  return size > limit
-    ? tooLarge('key and value', size, limit)
-    : tooLarge('the value with its versions', recordBytes, limits.keyRecordBytesMax)
-}
-
-function tooLarge(what: string, size: number, limit: number): Fault {
-  const detail = `${what} would be ${size} bytes, over the limit of ${limit}: remove something, or use several keys`
-  return fault('too_large', detail, { limit, size, outcome: 'refused' })
+  if (size > limit) return pairTooLarge(size, limit, 'key and value would be', 'remove something')
+  const detail =
+    `the value with its versions would be ${recordBytes} bytes, over the limit of ${limits.keyRecordBytesMax}: ` +
+    'remove something, or use several keys'
+  return fault('too_large', detail, { limit: limits.keyRecordBytesMax, size: recordBytes, outcome: 'refused' })
 }
 
 /** The value that a client sees after its change, as JSON. */

@@ -1,5 +1,4 @@
-import { fault } from '../../../model/fault.ts'
-import { bucketOf, type Key, keyLengthOf } from '../../../model/key.ts'
+import { bucketOf, type Key, keyLengthOf, pairTooLarge } from '../../../model/key.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { stringifyWithBigints } from '../../json-numbers.ts'
 import type { BucketPorts } from '../bucket-ports.ts'
@@ -87,10 +86,7 @@ function bytesOf(key: Key, operation: ValueOperation, limit: number): Uint8Array
   for (const [name, argument] of Object.entries(operation ?? {})) checkContent(`the argument of ${name}`, argument)
   const bytes = Buffer.from(text, 'utf8')
   const size = keyLengthOf(key) + bytes.length
-  if (size > limit) {
-    const detail = `key and operation are ${size} bytes, over the limit of ${limit}: split the operation, or use several keys`
-    throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
-  }
+  if (size > limit) throw errorOf(pairTooLarge(size, limit, 'key and operation are', 'split the operation'))
   warnOfLostMembers(operation, text)
   warnOfNulls(operation, text)
   return bytes

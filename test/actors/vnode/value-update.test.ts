@@ -27,7 +27,12 @@ function faultOfChange(from: number, to: number, pairBytesMax: number) {
 
 t.test('value update: a set grows past the limit of a pair → refused with that limit; it shrinks → accepted', async t => {
   t.equal(faultOfChange(9, 10, 100), undefined)
-  fits(t, faultOfChange(99, 100, 100), { code: 'too_large', limit: 100, size: 292, detail: /^key and value would be 292 bytes/ })
+  fits(t, faultOfChange(99, 100, 100), {
+    code: 'too_large',
+    limit: 100,
+    size: 292,
+    detail: /^key and value would be 292 bytes.*raise pairBytesMax/
+  })
   t.equal(faultOfChange(101, 100, 100), undefined)
 })
 
