@@ -3,6 +3,7 @@ import session, { type SessionData } from 'express-session'
 import { queueMicrotask } from '../../bus/real-time.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { bad, yieldingRead } from '../client/operation-options.ts'
+import type { Found, Version } from '../client/values/found.ts'
 import { anyValue } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, secondsOf, withDefaults } from './adapted-bucket.ts'
 import { ttlIn } from '../../model/unix-time.ts'
@@ -22,12 +23,25 @@ export interface CarillonStoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void
 
+/**
+ * A session of @fastify/session. Its `regenerate` keeps the key, and only changes the `generation` that cookies have to name.
+ * The adapter adds the number of such changes, which the framework ignores.
+ */
+interface FastifySession extends SessionData {
+  __fastifySessionMetadata?: { readonly generation?: string; readonly regenerations?: number }
+}
+
 const defaults = { bucket: 'sessions', prefix: 'sess:', ttl: 86_400, disableTouch: false }
 
 /** Cookies expire in whole seconds, so a smaller difference is no renewal. */
 const renewalMsMin = 1_000
 
-/** A store for express-session; see docs/adapters.md. Each method takes a callback, or else returns a promise. */
+/** The shortest time to live, in seconds. */
+const ttlMin = 0.001
+
+/**
+ * A store for express-session and @fastify/session; see docs/adapters.md. Each method takes a callback, or else returns a promise.
+ */
 export class CarillonStore extends session.Store {
   readonly #store: AdaptedStore
   readonly #bucket: Bucket<SessionData>
@@ -55,7 +69,7 @@ export class CarillonStore extends session.Store {
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
     return answer(callback, async () => {
       const found = await this.#bucket.get(this.#settings.prefix + id, yieldingRead)
-      return found === undefined ? null : this.#renewed(found.value, found.siblings[0]!.expiresMs)
+      return found === undefined ? null : this.#renewed(shownOf(found))
     })
   }
 
@@ -66,6 +80,28 @@ export class CarillonStore extends session.Store {
       if (ttl <= 0) await deleteValues(this.#bucket, [key])
       else if (isOfRequest(data, id)) await this.#save(key, data, ttl)
       else await this.#bucket.set(key, data, { ttl })
+    })
+  }
+
+  /**
+   * Saves a session of @fastify/session, unless it has been destroyed or regenerated, or has expired. In those cases the error
+   * has the code `ENOENT`.
+   */
+  compareAndSet(id: string, generation: string, data: SessionData, callback?: Callback): Promise<void> {
+    return answer(callback, async () => {
+      const key = this.#settings.prefix + id
+      const ttl = this.#ttlOf(data)
+      const copy = copyOf(data)
+      const change = (stored: FastifySession | undefined): FastifySession | undefined => {
+        if (stored === undefined || generationOf(stored, id) !== generation) return undefined
+        const next = generationOf(copy, id)
+        const regenerations = regenerationsOf(stored) + (next === generation ? 0 : 1)
+        return { ...copy, __fastifySessionMetadata: { ...copy.__fastifySessionMetadata, generation: next, regenerations } }
+      }
+      const saved = await this.#bucket.update(key, change, { ttl: Math.max(ttl, ttlMin), merge: currentOf })
+      if (saved === undefined) throw Object.assign(new Error('the session has ended or was regenerated'), { code: 'ENOENT' })
+      // An expired cookie is a logout, and only a tombstone hides late saves.
+      if (ttl <= 0) await deleteValues(this.#bucket, [key])
     })
   }
 
@@ -87,7 +123,8 @@ export class CarillonStore extends session.Store {
     return answer(callback, async () => {
       const { prefix } = this.#settings
       const all = []
-      for await (const { key, value } of this.#bucket.entries({ prefix })) all.push({ ...value, id: key.slice(prefix.length) })
+      for await (const entry of this.#bucket.entries({ prefix }))
+        all.push({ ...shownOf(entry).value, id: entry.key.slice(prefix.length) })
       return all
     })
   }
@@ -113,14 +150,10 @@ export class CarillonStore extends session.Store {
   /** A request creates its session at most once. So if it is still running after a logout, it does not bring the session back. */
   #save(key: string, data: SessionData, ttl: number): Promise<unknown> {
     const wasStored = this.#wasStored.get(data)
-    // The request may change its session before the update has read the stored one.
-    const { bytes, contentType } = anyValue.encode(data)
-    const copy = anyValue.decode(bytes, contentType) as SessionData
+    const copy = copyOf(data)
     const change = async (stored: SessionData | undefined) => (stored === undefined && (await wasStored) ? undefined : copy)
     const saved: Promise<unknown> =
-      wasStored === undefined
-        ? this.#bucket.set(key, copy, { ttl })
-        : this.#bucket.update(key, change, { ttl, merge: ([newest]) => newest! })
+      wasStored === undefined ? this.#bucket.set(key, copy, { ttl }) : this.#bucket.update(key, change, { ttl, merge: currentOf })
     this.#wasStored.set(
       data,
       saved.then(
@@ -139,7 +172,7 @@ export class CarillonStore extends session.Store {
   }
 
   /** A touch leaves the stored cookie as it is. If that kept its old expiry, the next `save()` could end a live session. */
-  #renewed(data: SessionData, expiresMs: number | undefined): SessionData {
+  #renewed({ value: data, expiresMs }: Version<SessionData>): SessionData {
     if (!data.cookie?.expires || expiresMs === undefined) return data
     const expires = new Date(Date.now() + expiresMs - this.#store.wallMs())
     if (expires.getTime() - new Date(data.cookie.expires).getTime() >= renewalMsMin)
@@ -153,6 +186,35 @@ export default CarillonStore
 /** Whether this is a `request.session` under its own id, rather than data that the program stores by itself. */
 function isOfRequest(data: SessionData & Partial<session.Session>, id: string): boolean {
   return typeof data.save === 'function' && data.id === id
+}
+
+/** The request may change its session before an update has read the stored one. */
+function copyOf(data: SessionData): FastifySession {
+  const { bytes, contentType } = anyValue.encode(data)
+  return anyValue.decode(bytes, contentType) as SessionData
+}
+
+/** Before 11.2, @fastify/session stored no generation. */
+function generationOf({ __fastifySessionMetadata: metadata }: FastifySession, id: string): string {
+  return metadata?.generation ?? id
+}
+
+function regenerationsOf(data: FastifySession): number {
+  return data.__fastifySessionMetadata?.regenerations ?? 0
+}
+
+/**
+ * Chooses among concurrent saves. A save may be later than a `regenerate` that it has not seen, so clocks decide only between
+ * those with the most regenerations.
+ * @param saves newest first
+ */
+function currentOf(saves: readonly SessionData[]): SessionData {
+  return saves.reduce((current, save) => (regenerationsOf(save) > regenerationsOf(current) ? save : current))
+}
+
+function shownOf({ siblings }: Pick<Found<SessionData>, 'siblings'>): Version<SessionData> {
+  const current = currentOf(siblings.map(({ value }) => value))
+  return siblings.find(({ value }) => value === current)!
 }
 
 /** With a callback, the promise never rejects. The callback runs outside of it, so that what it throws is not swallowed. */

@@ -175,6 +175,60 @@ t.test('express-session: a request saves its new session again → as it was at 
   await rejectsWith(t, sessions.touch('retried', undated), { code: 'bad_request' })
 })
 
+t.test('@fastify/session: compareAndSet → saves only over the expected generation, and otherwise fails with ENOENT', async t => {
+  const store = await storeOf(t)
+  const sessions = new SessionStore({ store, ttl: 60 })
+  const plain = { cookie: { originalMaxAge: null }, visits: 1 }
+  const inGeneration = (generation: string, visits = 1) => ({ ...plain, visits, __fastifySessionMetadata: { generation } })
+  const refuses = (id: string, generation: string, data = inGeneration(generation)) =>
+    rejectsWith(t, sessions.compareAndSet(id, generation, data), { code: 'ENOENT' })
+  await refuses('unknown', 'unknown')
+
+  // As stored before there were generations.
+  await sessions.set('id', plain)
+  const changed = inGeneration('second', 2)
+  const saved = sessions.compareAndSet('id', 'id', changed)
+  changed.visits++
+  await saved
+  await refuses('id', 'id')
+  const expired = { cookie: { originalMaxAge: null, expires: new Date(0) } } as never as typeof plain
+  await refuses('id', 'id', { ...inGeneration('id'), ...expired })
+  fits(t, await sessions.get('id'), { visits: 2 })
+  await sessions.compareAndSet('id', 'second', { ...inGeneration('second'), ...expired })
+  t.equal(await sessions.get('id'), null)
+
+  for (const id of ['destroyed', 'old']) await sessions.set(id, inGeneration(id))
+  await sessions.destroy('destroyed')
+  await refuses('destroyed', 'destroyed')
+  await store.advance(60_000)
+  await refuses('old', 'old')
+})
+
+t.test(
+  '@fastify/session: a later save that has not seen a regenerate, as after a partition → the old cookie stays invalid',
+  async t => {
+    const store = await storeOf(t)
+    const [sessions, bucket] = [new SessionStore({ store }), store.bucket('sessions')]
+    const inGeneration = (generation: string, visits: number) => ({
+      cookie: { originalMaxAge: null },
+      visits,
+      __fastifySessionMetadata: { generation }
+    })
+    await sessions.set('id', inGeneration('id', 1))
+    await sessions.compareAndSet('id', 'id', inGeneration('id', 2))
+    const before = (await bucket.get('sess:id'))!
+    await sessions.compareAndSet('id', 'id', inGeneration('second', 3))
+    await store.advance(1_000)
+    await bucket.put('sess:id', before.value, { context: before.context })
+    fits(t, (await bucket.get('sess:id'))?.siblings, [{ value: { visits: 2 } }, { value: { visits: 3 } }])
+
+    fits(t, [await sessions.get('id'), ...(await sessions.all())], [{ visits: 3 }, { visits: 3 }])
+    await rejectsWith(t, sessions.compareAndSet('id', 'id', inGeneration('id', 4)), { code: 'ENOENT' })
+    await sessions.compareAndSet('id', 'second', inGeneration('second', 5))
+    fits(t, (await bucket.get('sess:id'))?.siblings, [{ value: { visits: 5 } }])
+  }
+)
+
 t.test('rate limit: other windows or limits → counted and reset apart; a count of an earlier release → goes on', async t => {
   const store = await storeOf(t)
   const limiter = (windowMs: number, limit: number) => {

@@ -5,6 +5,7 @@ import { KeyvCarillon } from '../../api/adapters/keyv.ts'
 import type { Store } from '../../api/client/store.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
+import { rejectsWith } from '../patterns.ts'
 
 /** Enough for each host to be the first owner of some. */
 const ids = Array.from({ length: 12 }, (_, at) => `id-${at}`)
@@ -59,9 +60,10 @@ for (const properties of [{}, { resolver: 'last-write-wins' }, { type: 'consiste
         destroyed: adapter('destroyed'),
         cleared: adapter('cleared'),
         expired: adapter('expired'),
-        unborn: adapter('unborn')
+        unborn: adapter('unborn'),
+        compared: adapter('compared')
       }
-      const { destroyed, cleared, expired, unborn } = ended
+      const { destroyed, cleared, expired, unborn, compared } = ended
       const [touched, kept] = [adapter('touched'), adapter('kept')]
       const saveIn = (sessions: SessionStore) => (id: string) =>
         sessions.set(id, sessions.createSession({ sessionID: id } as never, { ...data, visits: 2 }))
@@ -69,11 +71,12 @@ for (const properties of [{}, { resolver: 'last-write-wins' }, { type: 'consiste
         ids.map(id => [id, Reflect.construct(session.Session, [{ sessionID: id }, data])])
       )
       const logIn = (id: string) => unborn.set(id, begun.get(id)!)
-      for (const sessions of [destroyed, cleared, touched, kept]) await forAll(id => sessions.set(id, data))
+      for (const sessions of [destroyed, cleared, touched, kept, compared]) await forAll(id => sessions.set(id, data))
       await forAll(id => bucket.set(`expired${id}`, data, { ttl: 2 }))
 
-      await killDuring(world, [...[destroyed, cleared, expired, kept].map(saveIn), logIn, id => touched.touch(id, data)])
-      for (const sessions of [destroyed, expired, unborn, touched]) await forAll(id => sessions.destroy(id))
+      const saves = [destroyed, cleared, expired, kept].map(saveIn)
+      await killDuring(world, [...saves, logIn, id => touched.touch(id, data), id => compared.compareAndSet(id, id, data)])
+      for (const sessions of [destroyed, expired, unborn, touched, compared]) await forAll(id => sessions.destroy(id))
       // If the last write wins, a clear outranks only what it has found: see docs/adapters.md.
       if ('resolver' in properties) await forAll(id => cleared.destroy(id))
       else await world.insist('clear', () => cleared.clear())
@@ -87,6 +90,7 @@ for (const properties of [{}, { resolver: 'last-write-wins' }, { type: 'consiste
       for (const [name, sessions] of Object.entries({ touched, ...ended })) {
         await forAll(id => sessions.touch(id, data))
         await forAll(saveIn(sessions))
+        await forAll(id => rejectsWith(t, sessions.compareAndSet(id, id, data), { code: 'ENOENT' }))
         const found = (await forAll(id => sessions.get(id))).filter(Boolean)
         t.strictSame([found, await sessions.all(), await sessions.length()], [[], [], 0], name)
       }
