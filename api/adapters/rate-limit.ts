@@ -29,13 +29,19 @@ interface Windows extends Window {
 
 type Step = 'increment' | 'decrement' | 'reset' | 'get'
 
-/** Calls for one key that are written together. */
-interface Round {
-  readonly steps: Step[]
-  /** Whether it still takes steps. */
-  isOpen: boolean
-  /** The limiter's window after each step. */
-  readonly results: Promise<(Window | undefined)[]>
+/** A call that waits for its step to be stored. */
+interface Call {
+  readonly step: Step
+  /** @param window the limiter's window after the step */
+  readonly resolve: (window: Window | undefined) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** The unanswered calls for one key, oldest first. */
+interface Queue {
+  readonly calls: Call[]
+  /** Resolves once no call is left. */
+  readonly drained: Promise<void>
 }
 
 const defaults = { bucket: 'rate-limits', prefix: 'rl:' }
@@ -44,10 +50,17 @@ const defaults = { bucket: 'rate-limits', prefix: 'rl:' }
 const skewMsMax = 1_000
 
 /**
+ * Longest pause after a lost attempt, as a multiple of the time of that attempt. Each server has only one write of a key in
+ * flight, and all of the key's hits wait for it. So longer pauses would add more latency than they save in conflicts.
+ */
+const pauseFactorMax = 2
+/** Short pauses need more attempts than `update` makes by default: among n busy servers, about one in n succeeds. */
+const attemptsMax = 1_000
+
+/**
  * A store for express-rate-limit; see docs/adapters.md.
  *
- * It counts by conditional writes. A bucket of counters would need an operator to create it, and could give two concurrent hits
- * the same number.
+ * It counts by conditional writes rather than by `increment`, because servers of earlier releases have to share its counts.
  */
 export class CarillonStore implements Store {
   /** Tells express-rate-limit whether two limiters count together. */
@@ -57,9 +70,9 @@ export class CarillonStore implements Store {
   readonly #bucket: Bucket<Windows>
   readonly #keyPrefix: string
   readonly #hasOwnPrefix: boolean
-  /** The last round of each key. A flood from one client so costs one write at a time, and no queue. */
-  readonly #rounds = new Map<string, Round>()
-  /** The last `resetAll`, which later rounds wait for. */
+  /** A flood from one client costs one write at a time. */
+  readonly #queues = new Map<string, Queue>()
+  /** The last `resetAll`, which later calls wait for. */
   #lastReset: Promise<unknown> = Promise.resolve()
   #windowMs = 60_000
   /** Undefined without a limiter, as in a script that unblocks a client. All windows are then its own. */
@@ -67,7 +80,8 @@ export class CarillonStore implements Store {
 
   /** @throws {BadRequest} */
   constructor(options: CarillonStoreOptions) {
-    this.#bucket = bucketOf(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
+    const bucket = bucketOf<Windows>(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
+    this.#bucket = bucket.withShortPauses(pauseFactorMax)
     this.#keyPrefix = withDefaults(options, defaults).prefix
     this.#hasOwnPrefix = options.prefix !== undefined
     this.#store = options.store
@@ -103,8 +117,8 @@ export class CarillonStore implements Store {
 
   /** Resets all limiters with this prefix. */
   async resetAll(): Promise<void> {
-    const earlier = [...this.#rounds.values()].map(({ results }) => results)
-    this.#rounds.clear()
+    const earlier = [...this.#queues.values()].map(({ drained }) => drained)
+    this.#queues.clear()
     this.#lastReset = Promise.allSettled([this.#lastReset, ...earlier]).then(() =>
       this.#bucket.clear({ prefix: this.#keyPrefix })
     )
@@ -115,38 +129,52 @@ export class CarillonStore implements Store {
   async #take(step: Step, client: string): Promise<Window | undefined> {
     // Not in `init`, whose errors are only logged.
     if (!(this.#windowMs > 0 && Number.isFinite(this.#windowMs))) throw bad('windowMs', this.#windowMs, 'a number above 0')
-    const round = this.#openRound(this.#keyOf(client))
-    const place = round.steps.push(step) - 1
-    return (await round.results)[place]
+    const key = this.#keyOf(client)
+    const { calls } = this.#queues.get(key) ?? this.#newQueue(key)
+    return new Promise((resolve, reject) => calls.push({ step, resolve, reject }))
   }
 
-  #openRound(key: string): Round {
-    const last = this.#rounds.get(key)
-    if (last?.isOpen) return last
-    const write = () => this.#write(key, round).finally(() => this.#rounds.get(key) === round && this.#rounds.delete(key))
-    const round: Round = { steps: [], isOpen: true, results: (last?.results ?? this.#lastReset).then(write, write) }
-    this.#rounds.set(key, round)
-    return round
+  #newQueue(key: string): Queue {
+    const calls: Call[] = []
+    const drain = async () => {
+      while (calls.length > 0) await this.#write(key, calls)
+      if (this.#queues.get(key) === queue) this.#queues.delete(key)
+    }
+    const queue = { calls, drained: this.#lastReset.then(drain, drain) }
+    this.#queues.set(key, queue)
+    return queue
   }
 
-  /** @param ttlMs only frees the space, since `endMs` ends a window. It has to outlast the windows of all limiters. */
-  async #write(key: string, round: Round, ttlMs = this.#windowMs): Round['results'] {
+  /**
+   * Stores the steps of the waiting calls in one write, and answers and removes those calls. An attempt that has lost stored
+   * nothing, so the next one also includes the calls that have arrived meanwhile.
+   * @param ttlMs only frees the space, since `endMs` ends a window. It has to outlast the windows of all limiters.
+   */
+  async #write(key: string, calls: Call[], ttlMs = this.#windowMs): Promise<void> {
+    /** The limiter's window after each call of the last attempt. */
     let results: (Window | undefined)[] = []
     let neededMs = 0
     const change = (stored: Windows | undefined): Windows | undefined => {
-      round.isOpen = false
       const nowMs = this.#store.wallMs()
       const running = windowsIn(stored).filter(({ endMs }) => endMs > nowMs)
       const before = running.find(window => this.#isOwn(window, nowMs))
       let own = before
-      results = round.steps.map(step => (own = this.#after(step, own, nowMs)))
+      results = calls.map(({ step }) => (own = this.#after(step, own, nowMs)))
       const others = running.filter(window => (own === undefined ? !this.#isOwn(window, nowMs) : window !== before))
       const windows = own === undefined ? others : [own, ...others]
       neededMs = own === before ? 0 : Math.max(...windows.map(({ endMs }) => endMs - nowMs))
       return own === before || neededMs > ttlMs + skewMsMax ? undefined : recordOf(windows)
     }
-    await this.#bucket.update(key, change, { merge: merged, ttl: Math.ceil(secondsOf(ttlMs + skewMsMax)) })
-    return neededMs > ttlMs + skewMsMax ? this.#write(key, round, neededMs) : results
+    try {
+      const ttl = Math.ceil(secondsOf(ttlMs + skewMsMax))
+      await this.#bucket.update(key, change, { merge: merged, ttl, attempts: attemptsMax })
+    } catch (error) {
+      // If the first read has failed, all calls have waited for it.
+      for (const { reject } of calls.splice(0, results.length || calls.length)) reject(error)
+      return
+    }
+    if (neededMs > ttlMs + skewMsMax) return this.#write(key, calls, neededMs)
+    for (const [at, { resolve }] of calls.splice(0, results.length).entries()) resolve(results[at])
   }
 
   #after(step: Step, window: Window | undefined, nowMs: number): Window | undefined {

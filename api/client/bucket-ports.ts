@@ -75,6 +75,8 @@ export interface BucketPorts {
   readonly timeoutMs: number
   /** See `Bucket.withWinningDeletes`. */
   readonly deletesHide?: DeletesHide
+  /** See `Bucket.withShortPauses`. */
+  readonly pauseFactorMax?: number
   pairBytesMax(): number
   /** A size that no host takes more than. It is above `pairBytesMax` if the program has chosen a lower limit for its values. */
   hostsPairBytesMax(): number

@@ -4,8 +4,7 @@ import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
-import { pairTooLarge } from '../../model/key.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, pairTooLarge } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { live } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -130,6 +129,11 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    */
   withWinningDeletes(deletesHide: DeletesHide): Bucket<T, K> {
     return new Bucket(this.name, { ...this.#ports, deletesHide }, this.#codec, this.#session)
+  }
+
+  /** @internal A twin of this bucket whose `update` pauses for at most this multiple of the time of a lost attempt. */
+  withShortPauses(pauseFactorMax: number): Bucket<T, K> {
+    return new Bucket(this.name, { ...this.#ports, pauseFactorMax }, this.#codec, this.#session)
   }
 
   /**
@@ -664,6 +668,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
       staysDeleted: got => this.#ports.deletesHide === 'all' && deletesIn(got).length > 0,
+      pauseFactorMax: this.#ports.pauseFactorMax,
       merge: async () => {
         const resolver = await resolvers.forBucket(this.name)
         if (resolver === undefined) return undefined

@@ -40,6 +40,8 @@ export interface UpdatedKey<T> {
   write(value: T, read: Reading, ifMatch: string): Promise<Written>
   /** Whether the key has a delete that no update may undo. */
   staysDeleted?(got: Got): boolean
+  /** A lower limit for pauses, as a multiple of the time of an attempt. */
+  readonly pauseFactorMax?: number | undefined
   valuesOf(reading: Reading): readonly T[]
   /** The merge function that the bucket names, if this program has it. */
   merge(): Promise<((values: readonly T[]) => Promise<T>) | undefined>
@@ -88,7 +90,7 @@ export async function update<T>(
     } catch (error) {
       if (!hasChanged(error) || attempts >= attemptsMax) throw error
     }
-    await key.pause(key.random() * pauseMsOf(attempts, key.nowMs() - startedMs))
+    await key.pause(key.random() * pauseMsOf(attempts, key.nowMs() - startedMs, key.pauseFactorMax))
   }
 }
 
@@ -96,8 +98,8 @@ export async function update<T>(
  * At first, each lost attempt doubles the longest pause, which adapts it to the number of writers. Later the pause shrinks again,
  * so that the writer that has lost most often gets its turn soonest.
  */
-export function pauseMsOf(attempts: number, tookMs: number): number {
-  return Math.min(tookMs * Math.min(2 ** attempts, pauseFactorMax / attempts), pauseMsMax)
+export function pauseMsOf(attempts: number, tookMs: number, factorMax = pauseFactorMax): number {
+  return Math.min(tookMs * Math.min(2 ** attempts, pauseFactorMax / attempts, factorMax), pauseMsMax)
 }
 
 /**
