@@ -23,12 +23,14 @@ export interface CarillonStoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void
 
+const metadataKey = '__fastifySessionMetadata'
+
 /**
  * A session of @fastify/session. Its `regenerate` keeps the key, and only changes the `generation` that cookies have to name.
  * The adapter adds the number of such changes, which the framework ignores.
  */
 interface FastifySession extends SessionData {
-  __fastifySessionMetadata?: { readonly generation?: string; readonly regenerations?: number }
+  [metadataKey]?: { readonly generation?: string; readonly regenerations?: number }
 }
 
 const defaults = { bucket: 'sessions', prefix: 'sess:', ttl: 86_400, disableTouch: false }
@@ -96,7 +98,7 @@ export class CarillonStore extends session.Store {
         if (stored === undefined || generationOf(stored, id) !== generation) return undefined
         const next = generationOf(copy, id)
         const regenerations = regenerationsOf(stored) + (next === generation ? 0 : 1)
-        return { ...copy, __fastifySessionMetadata: { ...copy.__fastifySessionMetadata, generation: next, regenerations } }
+        return { ...copy, [metadataKey]: { ...copy[metadataKey], generation: next, regenerations } }
       }
       const saved = await this.#bucket.update(key, change, { ttl: Math.max(ttl, ttlMin), merge: currentOf })
       if (saved === undefined) throw Object.assign(new Error('the session has ended or was regenerated'), { code: 'ENOENT' })
@@ -195,12 +197,12 @@ function copyOf(data: SessionData): FastifySession {
 }
 
 /** Before 11.2, @fastify/session stored no generation. */
-function generationOf({ __fastifySessionMetadata: metadata }: FastifySession, id: string): string {
-  return metadata?.generation ?? id
+function generationOf(data: FastifySession, id: string): string {
+  return data[metadataKey]?.generation ?? id
 }
 
 function regenerationsOf(data: FastifySession): number {
-  return data.__fastifySessionMetadata?.regenerations ?? 0
+  return data[metadataKey]?.regenerations ?? 0
 }
 
 /**
