@@ -1,4 +1,4 @@
-import type { ClientRateLimitInfo, Options, Store } from 'express-rate-limit'
+import type { ClientRateLimitInfo, Store } from 'express-rate-limit'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
 import { type AdaptedStore, bucketOf, fitsKey, hashOf, secondsOf, withDefaults } from './adapted-bucket.ts'
@@ -26,6 +26,8 @@ interface Window {
 interface Windows extends Window {
   readonly others?: readonly Window[]
 }
+
+type Limit = number | ((...request: never[]) => unknown)
 
 type Step = 'increment' | 'decrement' | 'reset' | 'get'
 
@@ -88,8 +90,8 @@ export class CarillonStore implements Store {
     this.prefix = this.#keyPrefix
   }
 
-  /** Called by express-rate-limit. */
-  init({ windowMs, limit }: { readonly windowMs: number | string } & Partial<Pick<Options, 'limit'>>): void {
+  /** Called by express-rate-limit and hono-rate-limiter, whose functions for a `limit` differ in their parameters. */
+  init({ windowMs, limit }: { readonly windowMs: number | string; readonly limit?: Limit | undefined }): void {
     // It may be text from an environment variable.
     this.#windowMs = Number(windowMs)
     checkMilliseconds(this.#windowMs, 'windowMs of a rate limit', ttlIn(this.#bucket.name))

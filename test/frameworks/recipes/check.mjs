@@ -47,6 +47,9 @@ async function startCluster() {
   return hosts
 }
 
+const compiler = 'node_modules/typescript/bin/tsc'
+await run([compiler, '--module', 'nodenext', '--strict', '--noEmit', '--skipLibCheck', '--types', 'node', 'adapter-types.ts'])
+
 const warnings = []
 process.on('warning', warning => warnings.push(warning.message))
 const [introduction, ...recipes] = sectionsOf('integrations.md')
