@@ -9,6 +9,7 @@ import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.
 import { isEntry, partsOf } from '../../model/mergeable/entry.ts'
 import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
 import { fitsInto } from '../../model/mergeable/part-types.ts'
+import { unmarkedType } from '../../model/versions/counted-versions.ts'
 import { live, newest, newestFirst, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { plainVersions } from '../../model/versions/value-coding.ts'
@@ -175,9 +176,14 @@ export async function restoreIfLater(
   return done('minted')
 }
 
-/** What a reader sees of a record, the oldest value first. */
+/**
+ * What a reader sees of a record, the oldest value first. A count loses its mark, as it does when it is written again: otherwise the
+ * copy would never equal it.
+ */
 export function valuesOf(siblings: Siblings, nowMs: number): readonly Sibling[] {
-  return plainVersions(shownVersions(siblings, nowMs)).toSorted((a, b) => newestFirst(b, a))
+  return plainVersions(shownVersions(siblings, nowMs))
+    .map(version => ({ ...version, contentType: unmarkedType(version.contentType) }))
+    .sort((a, b) => newestFirst(b, a))
 }
 
 /** Compares values, content types and expiry, in any order. */

@@ -141,3 +141,17 @@ t.test('mirror: a key has siblings from before the last write won again → it g
   fits(t, await site.operator.restore(directory, cut, { isMirror }), { replaced: 1, failed: 0 })
   t.same(site.read(['b/k']), ['2'])
 })
+
+t.test('mirror: numbers that were incremented, changed or deleted since → each returns, and counting continues', async t => {
+  const [site, directory] = [new Site(481), backupDirectory(t)]
+  const keys = ['same', 'counted', 'set', 'deleted'].map(key => `numbers/${key}`)
+  for (const name of keys) site.put(name, '{"count":4}', { ttlSeconds: 50_000 })
+  const cut = await site.operator.backUp(directory)
+  site.put('numbers/counted', '{"count":3}')
+  site.put('numbers/set', '9', { mode: 'set' })
+  site.purge(['numbers/deleted'])
+  fits(t, await site.operator.restore(directory, cut, { isMirror }), { known: 1, replaced: 2, new: 1, failed: 0 })
+  fits(t, await site.operator.restore(directory, cut, { isMirror }), { known: 4, failed: 0 })
+  for (const name of keys) site.put(name, '{"count":1}')
+  t.same(site.read(keys), ['5', '5', '5', '5'])
+})
