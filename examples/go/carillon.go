@@ -392,7 +392,7 @@ func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Fo
 	if err != nil {
 		return found, nil
 	}
-	found.TTL, _ = time.ParseDuration(reply.Header.Get("Carillon-TTL") + "s")
+	found.TTL = ttlOf(reply)
 	var siblings []sibling
 	if err = json.Unmarshal(reply.Data, &siblings); err == nil {
 		found.Values, err = valuesOf[T](siblings...)
@@ -401,6 +401,11 @@ func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Fo
 		found.contentType = siblings[0].ContentType
 	}
 	return found, err
+}
+
+func ttlOf(reply *nats.Msg) time.Duration {
+	ttl, _ := time.ParseDuration(reply.Header.Get("Carillon-TTL") + "s")
+	return ttl
 }
 
 type sibling struct {
@@ -512,21 +517,37 @@ func (b Bucket[T]) checkType(ctx context.Context) error {
 
 // Set replaces whatever the key holds.
 func (b Bucket[T]) Set(ctx context.Context, key string, value T) error {
-	return b.writeOnce(ctx, "set", key, &value)
+	_, err := b.writeOnce(ctx, "set", key, &value)
+	return err
 }
 
 // Delete removes whatever the key holds.
 func (b Bucket[T]) Delete(ctx context.Context, key string) error {
-	return b.writeOnce(ctx, "delete", key, nil)
+	_, err := b.writeOnce(ctx, "delete", key, nil)
+	return err
 }
 
-// writeOnce leaves an indeterminate write to the caller, since repeating it could erase a value that was written in between.
-func (b Bucket[T]) writeOnce(ctx context.Context, operation, key string, value *T) error {
+// Increment adds to a whole number, and returns the result with its time to live, which is 0 if it never expires. A key without a
+// value counts as 0, and b.TTL applies only if the key has no expiry yet. In a plain bucket, a network partition can lose
+// increments or return a number twice, so use a consistent bucket if the count must be exact.
+func (b Bucket[T]) Increment(ctx context.Context, key string, by int64) (count int64, ttl time.Duration, err error) {
+	operations := Bucket[map[string]int64](b)
+	reply, err := operations.writeOnce(ctx, "update", key, &map[string]int64{"count": by})
+	if err != nil {
+		return 0, 0, err
+	}
+	err = json.Unmarshal(reply.Data, &count)
+	return count, ttlOf(reply), err
+}
+
+// writeOnce leaves an indeterminate write to the caller. Repeating it could erase a value written in between, or count twice.
+func (b Bucket[T]) writeOnce(ctx context.Context, operation, key string, value *T) (reply *nats.Msg, err error) {
 	mayRetry := func(e *Error) bool { return e.isTemporary() && e.Outcome == "refused" }
-	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
-		_, err := b.ask(ctx, atOwner, operation, key, terms[T]{value: value})
+	err = b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
+		reply, err = b.ask(ctx, atOwner, operation, key, terms[T]{value: value})
 		return err
 	})
+	return reply, err
 }
 
 // Change is what a consumer gets. Op is "put", "delete" or "expire". Without a key it is "gap" or "current": see docs/changes.md.

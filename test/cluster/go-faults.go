@@ -23,6 +23,8 @@ var always = context.Background()
 func init() {
 	faults := map[string]func(){
 		"types":        updateTypes,
+		"counts":       incrementNumbers,
+		"lost-count":   loseCountReply,
 		"moves":        moveOften,
 		"blocked":      blockWrites,
 		"full":         fillSocket,
@@ -79,6 +81,45 @@ func updateTypes() {
 		must(err)
 		fmt.Println(name, failure != nil && failure.Outcome == "refused", found.Values)
 	}
+}
+
+func incrementNumbers() {
+	client := tappedBucket(time.Minute, passOn).Client
+	for _, name := range []string{"plain", "consistent"} {
+		show := func(ttl, key string, by int64) {
+			count, left, err := Bucket[int64]{Client: client, Name: name, TTL: ttl}.Increment(always, key, by)
+			if failure, ok := err.(*Error); ok {
+				fmt.Println(name, failure.Code, failure.Outcome)
+			} else {
+				fmt.Println(name, count, left.Round(time.Hour).Hours(), err)
+			}
+		}
+		show("", "hits", 1<<53-1)
+		show("", "hits", 1)
+		show("7200", "hits", -(1<<53 - 1))
+		show("36000", "hits", -3)
+		must(Bucket[string]{Client: client, Name: name}.Set(always, "text", "five"))
+		show("", "text", 1)
+		found, err := Bucket[int64]{Client: client, Name: name}.Get(always, "hits")
+		fmt.Println(name, found.Values, err)
+	}
+}
+
+// loseCountReply acts like a proxy that delivers an increment, and drops its client before the reply.
+func loseCountReply() {
+	direct := Bucket[int64]{Client: tappedBucket(time.Minute, passOn).Client, Name: os.Getenv("GO_FAULT")}
+	var sent atomic.Int32
+	bucket := tappedBucket(time.Minute, func(to *tapped, data []byte) (int, error) {
+		if bytes.Contains(data, []byte(".kv.update.")) && sent.Add(1) == 1 {
+			_, _, err := direct.Increment(always, "a", 1)
+			must(err)
+			return len(data), to.Close()
+		}
+		return passOn(to, data)
+	})
+	_, _, err := bucket.Increment(always, "a", 1)
+	fmt.Println(err.(*Error).Outcome, "sent", sent.Load())
+	fmt.Println(bucket.Increment(always, "a", 1))
 }
 
 func moveOften() {

@@ -14,6 +14,15 @@ const faults = {
     'an update of a counter, set or map → refused, and nothing is stored',
     ['counter true []', 'set true []', 'map true []', 'consistent false [1]', 'plain false [1]']
   ],
+  counts: [
+    'increments in both kinds of bucket → the number and its first expiry; an overflow or a text is refused',
+    ['plain', 'consistent'].flatMap(bucket =>
+      ['9007199254740991 0 <nil>', 'bad_request refused', '0 2 <nil>', '-3 2 <nil>', 'bad_request refused', '[-3] <nil>'].map(
+        line => `${bucket} ${line}`
+      )
+    )
+  ],
+  'lost-count': ['the reply to an increment is lost → it is not repeated', ['indeterminate sent 1', '2 0s <nil>']],
   moves: ['it moves several times → its list of servers does not grow', ['0 0']],
   blocked: ['a write to the socket blocks → calls end with their context', ['indeterminate', 'refused']],
   full: ['a write to the socket times out → the connection is replaced', ['limited true', 'indeterminate closed true', '<nil>']],
