@@ -46,6 +46,17 @@ its server cannot name the others.
 - Read requests go to another host if the first is slow. A change is sent to only one host, which has just answered. Without a
   reply the command ends with status 1 and \`outcome indeterminate\`: check whether the change was made before you repeat it.`
 
+const taking = `To read a value and delete it, so that only one caller gets it, delete on condition of the ETag that you have read:
+
+\`\`\`sh
+found=$(carillon get "$key" -b tokens --json) &&
+  carillon delete "$key" -b tokens --if-match "$(printf %s "$found" | jq -r .etag)" &&
+  printf %s "$found" | jq -r .value
+\`\`\`
+
+Use the value only if the exit status is 0. Otherwise the key had no value, another caller took or changed it first, or the delete
+failed. Keep one-time tokens in a consistent bucket: in a plain one, two callers can take the same value during a network partition.`
+
 /** The text of docs/cli.md. */
 export async function commandDocument(): Promise<string> {
   // No command runs, so none uses the terminal.
@@ -59,7 +70,7 @@ export async function commandDocument(): Promise<string> {
     introduction,
     '## Commands',
     ['| command | what it does |', '|---|---|', ...commands].join('\n'),
-    '`del`, `ls` (for `keys`), `bucket list` and `version` work, too.',
+    '`del`, `incr`, `ls` (for `keys`), `bucket list` and `version` work, too.',
     '## Connection',
     `For every command that talks to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
     optionTable(addConnectionOptions(new Command())),
@@ -73,7 +84,9 @@ export async function commandDocument(): Promise<string> {
     optionTable(addQuorumOptions(new Command(), 'read', true)),
     '## Writing',
     quorumText(program, '--pw', 'A `flushed` write survives a power failure, a `committed` one the death of the process.'),
-    optionTable(addQuorumOptions(new Command(), 'write', true))
+    optionTable(addQuorumOptions(new Command(), 'write', true)),
+    '## Take a value',
+    taking
   ].join('\n\n')}\n`
 }
 

@@ -49,6 +49,7 @@ const data = grouped('Data', [
   { name: 'get', needs: 'keys', summary: 'print the value of a key', load: () => import('./commands/get.ts') },
   { name: 'set', needs: 'keys', summary: 'replace the value of a key', load: () => import('./commands/set.ts') },
   { name: 'put', needs: 'keys', summary: 'store a value, keeping concurrent ones', load: () => import('./commands/put.ts') },
+  { name: 'increment', needs: 'keys', summary: 'add to a whole number', load: () => import('./commands/increment.ts') },
   {
     name: 'update',
     needs: 'keys',

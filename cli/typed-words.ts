@@ -3,6 +3,7 @@
 /** Other names for a command. Each must mean exactly that command. */
 const aliases: ReadonlyMap<string, string> = new Map([
   ['del', 'delete'],
+  ['incr', 'increment'],
   ['ls', 'keys'],
   ['list', 'keys'],
   ['logs', 'log'],
@@ -29,7 +30,7 @@ const advice: ReadonlyMap<string, string> = new Map([
 
 /** Commands that overwrite, delete or interrupt something. A guess never names them. */
 const harmful: ReadonlySet<string> = new Set(
-  'set put update touch delete clear import restore reset reset-feeds skip drop leave replace remove commit abort pause rotate prune'.split(
+  'set put increment update touch delete clear import restore reset reset-feeds skip drop leave replace remove commit abort pause rotate prune'.split(
     ' '
   )
 )

@@ -38,6 +38,7 @@ export interface Cluster {
   put(bucket: string, key: Uint8Array, pair: NewPair, options: RequestOptions): Promise<Stored>
   /** @returns false if the key has no value */
   touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean>
+  increment(bucket: string, key: Uint8Array, by: number, ttl: Ttl | undefined, options: RequestOptions): Promise<Counted>
   /** Changes a counter, set, map, register or flag. @returns the new value, and its ETag */
   apply(
     bucket: string,
@@ -110,6 +111,13 @@ export interface Stored {
   readonly etag?: string | undefined
   readonly strength: Strength
   readonly receipt: Receipt | undefined
+}
+
+/** The result of an increment. */
+export interface Counted extends Stored {
+  readonly value: number
+  /** Milliseconds since 1970; undefined if the value does not expire. */
+  readonly expiresMs: number | undefined
 }
 
 export interface WatchEvent {

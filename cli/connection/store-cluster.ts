@@ -13,7 +13,7 @@ import type { OnSent } from '../../ops/backup/cut-requests.ts'
 import { until } from '../interruption.ts'
 import { bytesOfKey } from '../text/pair-text.ts'
 import type { SilentHost } from '../text/silent-host.ts'
-import type { Cluster, Found, NewPair, RequestOptions, Stored, WatchEvent } from './cluster.ts'
+import type { Cluster, Counted, Found, NewPair, RequestOptions, Stored, WatchEvent } from './cluster.ts'
 
 /** What differs between a cluster over NATS and an embedded store. */
 export interface StoreAccess extends Pick<Cluster, 'silent' | 'admin' | 'close'> {
@@ -72,6 +72,11 @@ export class StoreCluster implements Cluster {
 
   async touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean> {
     return (await this.#store).bucket(bucket).touch(key, seconds, this.#writing.clientOptions(options))
+  }
+
+  async increment(bucket: string, key: Uint8Array, by: number, ttl: Ttl | undefined, options: RequestOptions): Promise<Counted> {
+    const counted = await (await this.#store).bucket(bucket).increment(key, { by, ttl, ...this.#writing.clientOptions(options) })
+    return { value: counted.value, expiresMs: counted.expiresMs, ...storedOf(counted) }
   }
 
   async apply(

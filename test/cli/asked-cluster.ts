@@ -37,6 +37,11 @@ export class AskedCluster extends TestCluster {
     return super.touch(bucket, key, seconds, options)
   }
 
+  override async increment(bucket: string, key: Uint8Array, by: number, ttl: Ttl | undefined, options: RequestOptions) {
+    this.#check('write', keyOf(bucket, key))
+    return super.increment(bucket, key, by, ttl, options)
+  }
+
   override async apply(
     bucket: string,
     key: Uint8Array,

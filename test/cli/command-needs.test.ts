@@ -22,6 +22,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   put: ['eu-1', '1', ...inBucket],
   set: ['eu-1', '1', ...inBucket],
   touch: ['eu-1', '5', ...inBucket],
+  increment: ['eu-2', ...inBucket],
   update: ['eu-1', '{"increment":1}', ...inBucket],
   delete: ['eu-1', ...inBucket],
   keys: ['-p', 'eu-', ...inBucket],
@@ -101,7 +102,7 @@ t.test('I25: every command × role → it works only if the user has what its he
     const terminal = new TestTerminal(cluster, chunksOf('{"key":"eu-1","value":1}\n'))
     const status = await run(terminal, ...usage.split(' '), ...words)
     const isRefused = terminal.err.includes(`the user ${user.name} `)
-    const isWrite = ['set', 'put', 'touch', 'update', 'delete', 'import'].includes(usage)
+    const isWrite = ['set', 'put', 'touch', 'increment', 'update', 'delete', 'import'].includes(usage)
     const used = { bucket: 'mine', key: usage === 'watch' ? '' : 'eu-1', isWrite }
     t.equal(isRefused, !isAllowed(person, need, used), `carillon ${usage}, ${user.name}: ${status} ${terminal.err}`)
     t.not(status, 2, `carillon ${usage} is a valid call`)

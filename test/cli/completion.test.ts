@@ -37,6 +37,7 @@ t.test('completion: every command and each of its options is offered', async t =
 
 const cases: readonly (readonly [line: string, wanted: readonly string[], why: string])[] = [
   ['carillon rep', ['replication', 'replace', 'repair'], 'commands that begin so'],
+  ['carillon increment hits --by -5 --b', ['--bucket'], 'a negative amount is not an option'],
   ['carillon del --buc', ['--bucket'], 'options of an alias'],
   ['carillon get --consistency lo', ['local_quorum'], 'choices of an option'],
   ['carillon get --consistency=lo', ['--consistency=local_quorum'], 'the same, after an equals sign'],

@@ -1,3 +1,4 @@
+import type { Ttl } from '../../api/client/operation-options.ts'
 import { errorOf } from '../../api/requests/errors.ts'
 import type { Found, NewPair, RequestOptions, Stored } from '../../cli/connection/cluster.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'
@@ -75,6 +76,10 @@ export class TestCluster extends StoreCluster {
 
   override touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean> {
     return super.touch(bucket, key, seconds, { ...options, timeoutMs })
+  }
+
+  override increment(bucket: string, key: Uint8Array, by: number, ttl: Ttl | undefined, options: RequestOptions) {
+    return super.increment(bucket, key, by, ttl, { ...options, timeoutMs })
   }
 
   override delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions): Promise<Stored> {
