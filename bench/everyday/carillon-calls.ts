@@ -9,8 +9,7 @@ export async function embeddedCalls(data: string, atEnd: AtEnd): Promise<System>
   const store = await openStore({ data })
   atEnd(() => store.close())
   const counts = store.bucket<number>('counts')
-  await counts.configure({ type: 'counter' })
-  return { version, warmUpSeconds: 3, increment: key => counts.apply(key, { increment: 1 }), ...callsOf(store, 'orders') }
+  return { version, warmUpSeconds: 3, increment: async key => (await counts.increment(key)).value, ...callsOf(store, 'orders') }
 }
 
 export async function clusterCalls(servers: string[], bucket: 'plain' | 'consistent', atEnd: AtEnd): Promise<System> {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { exactnessOf } from '../../bench/busy-key/counting.ts'
 import { checkedCalls, orderOf } from '../../bench/everyday/calls.ts'
 import { answerOf } from '../../bench/targets/answer.ts'
 import { rejectsWith } from '../patterns.ts'
@@ -16,6 +17,33 @@ t.test('everyday: the order of another key, or too few entries → the call fail
   const calls = checkedCalls({ get: other, set: other, update: other, list: async () => [await other()] })
   await rejectsWith(t, calls.get('user1.order1'), { code: 'wrong_result' })
   await rejectsWith(t, calls['ten entries by prefix']!('user1.order1'), { code: 'wrong_result' })
+})
+
+t.test('busy-key --quick → a rate and a p99 for each way to count, and exact increments', async t => {
+  const { rows } = await answerOf('busy-key.js', ['--quick'])
+  const lacksRedis = rows.some(row => row.what === 'Redis' && 'skipped' in row)
+  const measured = rows.filter(row => Number(row['per_s']) > 0 && Number(row['p99_ms']) > 0)
+  t.same(
+    measured.map(({ what }) => what),
+    [
+      'increment, plain bucket',
+      'increment, consistent bucket',
+      'update, plain bucket',
+      'update, consistent bucket',
+      'apply, bucket of counters',
+      'rate-limit adapter',
+      ...(lacksRedis ? [] : ['INCR, Redis'])
+    ]
+  )
+  for (const { what, failed, twice, miscounted } of measured.filter(({ what }) => /^incr/i.test(what)))
+    t.strictSame([failed, twice, miscounted], ['none', 0, 0], what)
+})
+
+t.test('busy-key: a repeated number, a lost call, a call that counts twice → each shows in its figure', async t => {
+  t.strictSame(exactnessOf([2, 1, 3], 4), { twice: 0, miscounted: 0 })
+  t.strictSame(exactnessOf([1, 3, 3], 4), { twice: 1, miscounted: 0 })
+  t.strictSame(exactnessOf([1, 2, 3], 3), { twice: 0, miscounted: 1 })
+  t.strictSame(exactnessOf([1, 2, 4], 5), { twice: 0, miscounted: 1 })
 })
 
 t.test('groups --quick → delays and rates of both buckets and JetStream, and the CPU of both puts', async t => {
