@@ -15,8 +15,8 @@ const bucketName = workloadBucket.consistent
 export const histories = new KeyHistories(() => performance.now())
 
 /** @throws {Error} the cluster refuses */
-export async function makeConsistent({ http }: ChaosHost): Promise<void> {
-  const response = await fetch(`${http}/api/v1/buckets/${bucketName}`, {
+export async function makeConsistent({ http }: ChaosHost, bucket: string): Promise<void> {
+  const response = await fetch(`${http}/api/v1/buckets/${bucket}`, {
     method: 'PUT',
     headers: { 'content-type': 'application/json' },
     body: '{"type":"consistent"}'

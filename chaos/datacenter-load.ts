@@ -1,4 +1,5 @@
 import { Load } from './load.ts'
+import { consistentKinds } from './options.ts'
 import type { Stage } from './scenario.ts'
 import type { Tally } from './tally.ts'
 
@@ -33,7 +34,7 @@ export class DatacenterLoad {
         side: `${dc}-`,
         level: 'local_quorum',
         // A consistent bucket is decided in one datacenter.
-        kinds: options.workloads.filter(kind => kind !== 'consistent'),
+        kinds: options.workloads.filter(kind => !consistentKinds.includes(kind)),
         clients: Math.ceil(options.clients / cluster.datacenters.length),
         keys: options.keys,
         pauseMs: options.pauseMs,

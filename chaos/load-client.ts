@@ -37,7 +37,8 @@ export const workloadBucket: Readonly<Record<WorkloadKind, string>> = Object.fre
   register: 'chaos-register',
   delete: 'chaos-delete',
   plain: 'chaos-plain',
-  consistent: 'chaos-consistent'
+  consistent: 'chaos-consistent',
+  count: 'chaos-count'
 })
 
 export async function forever({ stop, random, pauseMs }: Client, step: () => Promise<void>): Promise<void> {

@@ -5,8 +5,8 @@ import type { Random } from '../runtime/random.ts'
 import type { ChaosHost } from './chaos-host.ts'
 import { histories, makeConsistent } from './consistent-client.ts'
 import type { Ledger } from './ledger.ts'
-import type { Client } from './load-client.ts'
-import type { WorkloadKind } from './options.ts'
+import { type Client, workloadBucket } from './load-client.ts'
+import { consistentKinds, type WorkloadKind } from './options.ts'
 import { Tally } from './tally.ts'
 import { workloads } from './workload.ts'
 
@@ -38,7 +38,7 @@ export class Load {
   bound = new Tally()
   /** Results of plain NATS clients while their own host was running. Failures of other hosts must not affect them. */
   plain = new Tally()
-  /** Results of clients of the consistent bucket, which need a majority of the owners of each key. */
+  /** Results of clients of consistent buckets, which need a majority of the owners of each key. */
   consistent = new Tally()
   readonly violations: string[] = []
   /** Keys of the consistent bucket whose histories could not be checked, and why. */
@@ -50,7 +50,7 @@ export class Load {
   static async start(options: LoadOptions): Promise<Load> {
     const load = new Load()
     const { hosts, side, kinds, clients, random, areFree } = options
-    if (kinds.includes('consistent')) await makeConsistent(hosts[0]!)
+    for (const kind of kinds) if (consistentKinds.includes(kind)) await makeConsistent(hosts[0]!, workloadBucket[kind])
     const servers = hosts.map(host => host.nats)
     const everyone = await connect({ servers })
     load.#stores.push(everyone)
@@ -71,7 +71,7 @@ export class Load {
           store: areFree ? stores[number]! : isFree ? everyone : stores[Math.floor(number / 2) % stores.length]!,
           random: random.fork(name),
           get tally() {
-            if (kind === 'consistent') return load.consistent
+            if (consistentKinds.includes(kind)) return load.consistent
             return kind === 'plain' ? load.plain : isFree ? load.free : load.bound
           },
           get boundTally() {

@@ -18,8 +18,10 @@ export const faultKinds = [
 ] as const
 export type FaultKind = (typeof faultKinds)[number]
 
-export const workloadKinds = ['set', 'register', 'delete', 'plain', 'consistent'] as const
+export const workloadKinds = ['set', 'register', 'delete', 'plain', 'consistent', 'count'] as const
 export type WorkloadKind = (typeof workloadKinds)[number]
+/** The workloads whose bucket is consistent. */
+export const consistentKinds: readonly WorkloadKind[] = ['consistent', 'count']
 
 /** Scenarios with two datacenters, each with half of the hosts. */
 export const datacenterScenarios = ['datacenter-cut', 'datacenter-lost', 'narrow-link'] as const

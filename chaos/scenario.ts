@@ -4,6 +4,7 @@ import type { Store } from '../api/client/store.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
 import { ChaosCluster } from './chaos-cluster.ts'
 import type { HostPlace } from './chaos-host.ts'
+import { checkCounts } from './count-client.ts'
 import type { Ground } from './ground.ts'
 import { checkHints } from './hints.ts'
 import { Ledger } from './ledger.ts'
@@ -172,6 +173,7 @@ async function checkValuesOf(stage: Stage, store: Store): Promise<void> {
   for (const [key, why] of failures) report.violate(`${key} cannot be read from all replicas after healing: ${why}`)
   const written = ledger.keys.flatMap(key => (values.has(key) ? [[key, values.get(key)!] as const] : []))
   report.violate(...ledger.check(new Map(written)))
+  await checkCounts(store, report, options.hostProgram === undefined)
   for (const [key, { acknowledged }] of registers) {
     const present = values.get(workloadKey('register', key))
     if (present !== undefined && Math.max(0, ...present.map(Number)) < acknowledged)

@@ -1,6 +1,7 @@
 import { StoreError } from '../api/requests/errors.ts'
 import type { ConsistencyLevel } from '../model/quorum.ts'
 import { consistentClient } from './consistent-client.ts'
+import { countClient } from './count-client.ts'
 import { type Client, forever, nextId, workloadBucket, workloadKey } from './load-client.ts'
 import type { WorkloadKind } from './options.ts'
 import { plainClient } from './plain-client.ts'
@@ -15,7 +16,8 @@ export const workloads: Readonly<Record<WorkloadKind, (client: Client) => Promis
   register: registerClient,
   delete: client => forever(client, () => deleteAndRecreate(client)),
   plain: plainClient,
-  consistent: consistentClient
+  consistent: consistentClient,
+  count: countClient
 })
 
 /** Adds values to keys that all clients share, either blindly or with the context of a read. */
