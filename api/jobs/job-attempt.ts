@@ -9,6 +9,7 @@ import { isPermanent, textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'
 import type { Edit, KnownRecord } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
+import type { RetryTurns } from './retry-turns.ts'
 
 const renewalShare = 1 / 4
 const renewMs = limits.jobLeaseMs * renewalShare
@@ -27,6 +28,7 @@ export function isLasting(error: unknown): boolean {
 export interface AttemptHost {
   readonly site: JobSite
   readonly terms: WorkTerms
+  readonly retries: RetryTurns
   report(error: unknown, job?: Job): void
   /** Calls the job's handler. */
   call(job: Job): Promise<unknown>
@@ -67,15 +69,19 @@ export class JobAttempt {
 
   /** @returns the record afterwards; undefined if the job has changed, or another worker has the key @throws {StoreError} */
   async run(onHandled: () => void): Promise<KnownRecord | undefined> {
-    const { site, terms } = this.#host
+    const { site, terms, retries } = this.#host
     const { records } = site
     const { name, pointer } = this.#job
     const isClaimed = await this.#hold(record =>
       isFree(record, pointer) ? claimed(record, this.#job, this.#token, terms.attempts, records.now()) : undefined
     )
+    const { lease } = this.#known!.record
+    if (lease?.job === name && lease.token !== this.#token) retries.sawRival(name)
     if (!isClaimed) return undefined
+    retries.claimed(this.#job)
     const job = this.#shownJob()
     const outcome = await this.#handleInTurn(job)
+    if ('error' in outcome) retries.failed(this.#job, site.ports.wallMs())
     const storing = this.#store(outcome)
     if (outcome.kind === 'overdue') this.#host.keepPlace(name, this.#storeLateSuccess(outcome.handling, storing))
     onHandled()

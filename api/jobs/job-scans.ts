@@ -315,6 +315,7 @@ export class JobScans {
           key: target.key,
           name: target.job,
           etag: target.etag,
+          isFailing: target.failing === true,
           context: decodeContext(entry.context) as CausalContext
         })
     }

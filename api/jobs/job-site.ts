@@ -7,6 +7,7 @@ import { asRefusal, badRequest, errorOf, Forbidden } from '../requests/errors.ts
 import { JobRecords, NotSetUp, type RecordPorts, type KnownRecord } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 import { OvertakenJobs } from './overtaken-jobs.ts'
+import type { RetryTurns } from './retry-turns.ts'
 
 /** What the jobs of a store need from it. */
 export interface JobPorts extends BucketPorts, RecordPorts {
@@ -24,6 +25,7 @@ export interface JobPorts extends BucketPorts, RecordPorts {
 /** A worker of the same store, which learns of commits without a poll. */
 export interface NearWorker {
   readonly hasRoom: boolean
+  readonly retries: Pick<RetryTurns, 'hasFailed' | 'sawRival'>
   handles(job: string): boolean
   offer(pointer: string, key: string, name: string, known: KnownRecord): void
   forget(pointer: string): void
@@ -95,10 +97,13 @@ export class JobSite {
   #tellWorkers(key: string, after: KnownRecord, displaced: readonly string[]): void {
     if (this.workers.size === 0) return
     for (const worker of this.workers) for (const pointer of displaced) worker.forget(pointer)
-    for (const { name, pointer } of after.record.jobs) {
+    for (const { name, pointer, id } of after.record.jobs) {
       if (pointer === after.record.lease?.pointer) continue
       const able = [...this.workers].filter(worker => worker.handles(name))
-      const chosen = able.find(({ hasRoom }) => hasRoom) ?? able[0]
+      const untried = able.filter(({ retries }) => !retries.hasFailed(id))
+      if (untried.length > 0) for (const { retries } of able) if (retries.hasFailed(id)) retries.sawRival(name)
+      const preferred = untried.length > 0 ? untried : able
+      const chosen = preferred.find(({ hasRoom }) => hasRoom) ?? preferred[0]
       chosen?.offer(pointer, key, name, after)
     }
   }

@@ -15,6 +15,8 @@ export interface Lead {
   readonly etag: string
   /** Set if it was listed. */
   readonly context: CausalContext | undefined
+  /** Whether its listing says that the job's last attempt has failed. */
+  readonly isFailing?: boolean
 }
 
 /** Other workers may have listed it too. */
@@ -56,6 +58,8 @@ export async function visit(host: VisitHost, lead: Lead, sinceMs: number, commit
   const untilMs = laterMs(sinceMs, wallMs)
   if (known.misfit !== undefined) host.report(misfitError(records.bucket, key, known.misfit))
   if (known.misfit === 'bucket') return { kind: 'done' }
+  const { lease } = known.record
+  if (lease !== undefined && lease.untilMs > wallMs && terms.handlers.has(lease.job)) host.retries.sawRival(lease.job)
   const verdict = records.judge(pointer, lead.etag, known)
   if (verdict === 'obsolete') return { kind: 'obsolete' }
   if (verdict === 'pending') {
@@ -64,11 +68,13 @@ export async function visit(host: VisitHost, lead: Lead, sinceMs: number, commit
   }
   if (isParked(pointer)) return { kind: 'done' }
   if (timeOf(pointer) > wallMs) return { kind: 'waits', untilMs: timeOf(pointer) }
-  const { lease } = known.record
   if (lease === undefined) {
     const job = jobAt(known.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
-    const yieldsUntilMs = site.overtaken.yieldsUntilMs(known.record, job, wasListed(lead), wallMs)
+    const yieldsUntilMs = Math.max(
+      site.overtaken.yieldsUntilMs(known.record, job, wasListed(lead), wallMs),
+      host.retries.yieldsUntilMs(job)
+    )
     if (yieldsUntilMs > wallMs) return { kind: 'waits', untilMs: yieldsUntilMs }
     const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, known).run(() => host.handled(lead)))
     const isAlone = mustRunAlone(job, terms.attempts)

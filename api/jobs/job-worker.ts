@@ -11,6 +11,7 @@ import type { KnownRecord } from './job-records.ts'
 import { JobScans, type ScanHost } from './job-scans.ts'
 import type { JobSite, NearWorker } from './job-site.ts'
 import { laterMs, type Lead, type Visit, visit, wasListed } from './job-visit.ts'
+import { RetryTurns } from './retry-turns.ts'
 
 /** Most leads that a worker remembers, and most that it takes from its own store without room. Scans find the others. */
 const leadsMax = 20_000
@@ -42,7 +43,7 @@ interface PlannedVisit {
   /** When its first visit began. */
   sinceMs: number | undefined
   timer: Cancellable | undefined
-  /** Whether it was listed before its time, so that other workers may wait for the same moment. */
+  /** Whether it was listed before its time, so that other workers may wait for the same moment, and it may begin late. */
   readonly isDelayed: boolean
 }
 
@@ -52,6 +53,7 @@ export class JobWorker implements NearWorker, ScanHost {
   readonly terms: WorkTerms
   readonly #stop = new AbortController()
   readonly stopped: AbortSignal = this.#stop.signal
+  readonly retries = new RetryTurns()
   collisions = 0
   visited = 0
   readonly #planned = new Map<string, PlannedVisit>()
@@ -179,7 +181,9 @@ export class JobWorker implements NearWorker, ScanHost {
     if (existing !== undefined) return existing
     const { wallMs, random } = this.site.ports
     const dueMs = timeOf(lead.pointer)
-    const isDelayed = wasListed(lead) && dueMs > wallMs()
+    // A healthy worker begins a retry on time. Otherwise the worker in which it has failed might never notice that it has a rival.
+    const isUrgent = lead.isFailing === true && this.retries.isHealthy(lead.name, wallMs())
+    const isDelayed = wasListed(lead) && dueMs > wallMs() && !isUrgent
     const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * this.#spreadMs : dueMs
     const planned: PlannedVisit = { lead, stage: 'waiting', atMs, sinceMs: undefined, timer: undefined, isDelayed }
     this.#planned.set(lead.pointer, planned)
