@@ -1,9 +1,10 @@
 import t from 'tap'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import { ChangeFeed, type ChangesOptions } from '../../api/client/feeds/change-feed.ts'
-import { badRequest } from '../../api/requests/errors.ts'
+import { badRequest, errorOf } from '../../api/requests/errors.ts'
 import type { FeedCore } from '../../api/client/feeds/feed-reader.ts'
 import { anyValue } from '../../api/client/values/value-codec.ts'
+import { fault, type FaultCode } from '../../model/fault.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { rejectsWith } from '../patterns.ts'
 import { view } from './client-store-rig.ts'
@@ -47,6 +48,21 @@ t.test('ready(): the feed is closed while its host is silent → resolves', asyn
   const ready = feed.ready()
   await feed.return()
   await t.resolves(ready)
+})
+
+t.test('ready(): groups are paused or hosts are down → it waits; a limit or a missing permission → it fails', async t => {
+  const failing =
+    (code: FaultCode, figures = {}) =>
+    () =>
+      Promise.reject(errorOf(fault(code, 'as scripted', figures)))
+  const after = (failure: () => Promise<never>) => feedWith([...Array(5).fill(failure), async () => begun]).ready()
+  await Promise.all([
+    ...(['unavailable', 'quorum_unavailable', 'timeout', 'overloaded'] as const).map(code =>
+      t.resolves(after(failing(code)), code)
+    ),
+    rejectsWith(t, after(failing('overloaded', { limit: 10 })), { code: 'overloaded' }),
+    rejectsWith(t, after(failing('forbidden')), { code: 'forbidden' })
+  ])
 })
 
 t.test('gaps: a feed has two → onGap gets both, and without it the process gets one warning', async t => {

@@ -85,7 +85,7 @@ export interface ChangeFilter<T, K extends StoreKey> {
 const waitMs = 5_000
 /** Members of a group poll at least this often, to show that they are still alive. */
 const waitMsOfMember = 3_000
-/** The first request fails once this many hosts have failed. Later requests are retried until the caller exits the loop. */
+/** A feed that has not begun gives up after this many attempts if a limit refuses it. It waits for the end of any outage. */
 const initialFailuresMax = 4
 
 /** The feeds that a store ends when it closes: members of groups, and other feeds while they wait for changes. */
@@ -137,7 +137,14 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   ) {
     checkOptions(options)
     const { since = '', prefix = '', group, start, handlerTimeoutMs = handlerTimeoutMsDefault } = options
-    const terms = { bucket, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), since, group, startsFirst: start === sinceFirst }
+    const terms = {
+      bucket,
+      prefix: Buffer.from(prefix, 'utf8').latin1Slice(),
+      since,
+      group,
+      startsFirst: start === sinceFirst,
+      outlastsOutages: true
+    }
     const reader = new FeedReader(ports.feeds, () => ports.random(), terms)
     this.#reader = reader
     this.#loanPorts = {
@@ -164,7 +171,8 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   }
 
   /**
-   * Resolves once the feed has begun: every later write will be delivered. It also resolves if the feed is closed first.
+   * Resolves once the feed has begun: every later write will be delivered. It also resolves if the feed is closed first. During
+   * an outage it waits, unless the feed's `signal` aborts.
    * @throws {StoreError} the feed cannot begin
    */
   async ready(): Promise<void> {

@@ -26,6 +26,8 @@ export interface FeedTerms {
   /** The group with which this consumer shares the changes. */
   readonly group?: string | undefined
   readonly startsFirst?: boolean | undefined
+  /** Whether `failuresMax` applies only if a limit refuses the feed, such as that on the number of groups. */
+  readonly outlastsOutages?: boolean | undefined
 }
 
 /**
@@ -38,6 +40,10 @@ const retryMsMax = 1_000
 const avoidHostMs = 5_000
 /** How long a member that has left keeps trying to report late work. */
 const lateReportMsMax = 3_600_000
+
+function isAtLimit({ code, limit }: StoreError): boolean {
+  return code === 'rate_limited' || (code === 'overloaded' && limit !== undefined)
+}
 
 /** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
@@ -112,7 +118,8 @@ export class FeedReader {
         return pulled
       } catch (error) {
         if (!(error instanceof StoreError) || isFinal(error.code)) throw error
-        if (++this.#failures >= failuresMax && !(mayRestart && error.code === 'unavailable')) throw error
+        const mayPass = this.#options.outlastsOutages === true ? !isAtLimit(error) : mayRestart && error.code === 'unavailable'
+        if (++this.#failures >= failuresMax && !mayPass) throw error
         if (host !== undefined) this.#avoid(host)
         await pause(clock, backoffMs(this.#failures, retryMsMin, retryMsMax / 2, this.#random()), signal)
       }
