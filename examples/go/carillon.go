@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"math/rand"
 	"net"
 	"regexp"
 	"strings"
@@ -25,6 +26,7 @@ const (
 	attemptsMax  = 20
 	movesAfter   = 3 // Failed attempts.
 	stayMin      = 2 * time.Second
+	dialNext     = 250 * time.Millisecond
 	pauseMin     = 50 * time.Millisecond
 	pauseMax     = 2 * time.Second
 	replyGrace   = time.Second
@@ -60,6 +62,8 @@ func (e *Error) Error() string { return fmt.Sprintf("%s (%s): %s", e.Code, e.Out
 
 func (e *Error) isTemporary() bool { return e.Status == 429 || e.Status == 503 || e.Status == 504 }
 
+func (e *Error) isOutage() bool { return e.isTemporary() && e.Status != 429 && e.Code != "overloaded" }
+
 func unavailable(cause error, outcome string) *Error {
 	return &Error{Status: 503, Code: "unavailable", Detail: cause.Error(), Outcome: outcome}
 }
@@ -87,7 +91,11 @@ func Connect(options Options) (*Client, error) {
 	}
 	c := &Client{options: options}
 	c.life, c.end = context.WithCancel(context.Background())
-	if _, err := c.anyServer(c.life); err != nil {
+	server, err := c.anyServer(c.life)
+	if err == nil {
+		err = c.checkCluster(server)
+	}
+	if err != nil {
 		c.end()
 		return nil, err
 	}
@@ -95,6 +103,21 @@ func Connect(options Options) (*Client, error) {
 		go c.followRing()
 	}
 	return c, nil
+}
+
+// checkCluster fails if the server is that of a host in another cluster. Each request would otherwise time out.
+func (c *Client) checkCluster(server *link) error {
+	var service struct {
+		Metadata struct{ Cluster, Host string }
+	}
+	reply, err := server.Request("$SRV.PING.carillon", nil, c.options.Timeout)
+	if err != nil || json.Unmarshal(reply.Data, &service) != nil {
+		return nil // No host may be up yet.
+	}
+	if name := service.Metadata.Cluster; name != c.options.Cluster && service.Metadata.Host == server.ConnectedServerName() {
+		return fmt.Errorf("the cluster is named %s, not %s: set Options.Cluster", name, c.options.Cluster)
+	}
+	return nil
 }
 
 // Close ends all connections. Let Consume return first, so that it can leave its group.
@@ -187,11 +210,50 @@ func (c *Client) anyServer(ctx context.Context) (*link, error) {
 	if c.server != nil {
 		urls = append(distinct(c.server.Servers()), urls...)
 	}
-	server, err := c.dial(urls...)
+	server, err := c.dialAny(distinct(urls))
 	if err == nil {
 		c.server = server
 	}
 	return server, err
+}
+
+// dialAny tries the servers in random order. nats.go would wait for its whole timeout at each machine that is dead or frozen.
+func (c *Client) dialAny(urls []string) (*link, error) {
+	type attempt struct {
+		link *link
+		err  error
+	}
+	attempts, pending := make(chan attempt, len(urls)), 0
+	defer func() {
+		go func() {
+			for ; pending > 0; pending-- {
+				if late := <-attempts; late.err == nil {
+					late.link.Close()
+				}
+			}
+		}()
+	}()
+	failure := nats.ErrNoServers
+	for order := rand.New(rand.NewSource(time.Now().UnixNano())).Perm(len(urls)); len(order) > 0 || pending > 0; {
+		var next <-chan time.Time
+		if len(order) > 0 {
+			go func(url string) {
+				link, err := c.dial(url)
+				attempts <- attempt{link, err}
+			}(urls[order[0]])
+			order, pending, next = order[1:], pending+1, time.After(dialNext)
+		}
+		select {
+		case <-next:
+		case ended := <-attempts:
+			if pending--; ended.err == nil {
+				return ended.link, nil
+			} else if _, isOutage := failure.(net.Error); isOutage || failure == nats.ErrNoServers {
+				failure = ended.err // A refused login says more than a server that is down.
+			}
+		}
+	}
+	return nil, failure
 }
 
 func distinct(texts []string) (kept []string) {
@@ -571,7 +633,7 @@ type groupReply struct {
 
 // Consume shares the changes of the keys with a prefix among the members of a group (docs/groups.md). A new group begins with
 // all existing keys. A change may come twice, and comes again if handle fails. After 5 s in handle, another member may get it too.
-// Consume returns when the context ends, a request has failed for good, or handle fails for "gap" or "current".
+// It outlasts outages, and returns when the context ends, a request is refused, or handle fails for "gap" or "current".
 func (b Bucket[T]) Consume(ctx context.Context, group, prefix string, handle func(Change[T]) error) error {
 	c, member := b.Client, strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
 	report := map[string]any{"seen": 0} // What the next request says about the last reply.
@@ -599,6 +661,9 @@ func (b Bucket[T]) Consume(ctx context.Context, group, prefix string, handle fun
 	defer leave()
 	for {
 		reply, sent, err := pull(ctx)
+		if failure, ok := err.(*Error); ok && failure.isOutage() && c.life.Err() == nil && pause(ctx, pauseMax) {
+			continue
+		}
 		if err == nil && reply.Gap != "" {
 			err = handle(Change[T]{Op: "gap"})
 		}

@@ -25,6 +25,7 @@ func init() {
 		"types":        updateTypes,
 		"counts":       incrementNumbers,
 		"lost-count":   loseCountReply,
+		"start":        startBesideSilent,
 		"moves":        moveOften,
 		"blocked":      blockWrites,
 		"full":         fillSocket,
@@ -120,6 +121,24 @@ func loseCountReply() {
 	_, _, err := bucket.Increment(always, "a", 1)
 	fmt.Println(err.(*Error).Outcome, "sent", sent.Load())
 	fmt.Println(bucket.Increment(always, "a", 1))
+}
+
+func startBesideSilent() {
+	servers := os.Args[1:]
+	for count := 0; count < 2; count++ {
+		silent, err := net.Listen("tcp", "127.0.0.1:0")
+		must(err)
+		defer silent.Close()
+		servers = append(servers, silent.Addr().String())
+	}
+	var err error
+	// Waiting for a silent server would take longer than the test may.
+	for count := 0; count < 5 && err == nil; count++ {
+		_, err = Connect(Options{Servers: servers, NATS: []nats.Option{nats.Timeout(time.Hour)}})
+	}
+	fmt.Println(err)
+	_, err = Connect(Options{Servers: os.Args[1:], Cluster: "yard"})
+	fmt.Println(err)
 }
 
 func moveOften() {

@@ -24,6 +24,10 @@ const faults = {
   ],
   'lost-count': ['the reply to an increment is lost → it is not repeated', ['indeterminate sent 1', '2 0s <nil>']],
   moves: ['it moves several times → its list of servers does not grow', ['0 0']],
+  start: [
+    'two of three servers are silent, or the cluster has another name → it connects, or says so',
+    ['<nil>', 'the cluster is named carillon, not yard: set Options.Cluster']
+  ],
   blocked: ['a write to the socket blocks → calls end with their context', ['indeterminate', 'refused']],
   full: ['a write to the socket times out → the connection is replaced', ['limited true', 'indeterminate closed true', '<nil>']],
   late: ["an update's first attempt arrives after a later delete → the key stays deleted", ['answered', '[] <nil>']],
