@@ -1,4 +1,4 @@
-import { fault, type Fault } from './fault.ts'
+import { fault, type Fault, isFault } from './fault.ts'
 import { limits } from './limits.ts'
 import { bucketTypes } from './mergeable/bucket-type.ts'
 import { unixTimeHint } from './unix-time.ts'
@@ -239,6 +239,19 @@ export function bucketChangeOf(input: unknown, before: BucketProperties, default
     Object.assign(properties, name === 'preset' ? presets[value as keyof typeof presets](n) : { [name]: value })
   }
   return { properties, cleared }
+}
+
+/**
+ * Whether a bucket already has all the given properties. A reset to the cluster's default counts as a change, since the
+ * properties do not show which of them are the bucket's own.
+ */
+export function hasProperties(present: BucketProperties, input: unknown): boolean {
+  const change = bucketChangeOf(input, present, present)
+  if (isFault(change) || change.cleared.length > 0) return false
+  const rows: Readonly<Record<string, PropertyRow>> = bucketSchema
+  return Object.entries(change.properties).every(
+    ([name, value]) => value === (present[name as keyof Values] ?? rows[name]!.default)
+  )
 }
 
 function valueFault(name: keyof Schema, value: unknown, n: number): Fault | undefined {

@@ -24,7 +24,8 @@ export function withDefaults<T extends Record<string, string | number | boolean>
 
 /** @param usage shows how the adapter is created @throws {BadRequest} */
 export function bucketOf<T>(store: AdaptedStore | undefined, name: string, usage: string, codec?: ValueCodec<T>): Bucket<T> {
-  if (typeof store?.bucket === 'function' && typeof store.wallMs === 'function') return store.bucket(name, { codec })
+  if (typeof store?.bucket === 'function' && typeof store.wallMs === 'function')
+    return store.bucket(name, { codec }).failingFast()
   const what = store instanceof Promise ? 'a promise' : 'missing, or not a Store'
   throw badRequest(`the store is ${what}: await connect(), openStore() or testStore(), then call ${usage}`)
 }

@@ -5,6 +5,7 @@ import type { Bucket } from '../client/bucket.ts'
 import { bad, checkNames, yieldingRead } from '../client/operation-options.ts'
 import { anyValue, type ValueCodec } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, fitsKey, hashOf, secondsOf, valueIn } from './adapted-bucket.ts'
+import type { FaultCode } from '../../model/fault.ts'
 import { ttlIn } from '../../model/unix-time.ts'
 import { checkMilliseconds } from '../client/duration-warnings.ts'
 
@@ -32,6 +33,8 @@ const hashMark = '\0sha256:'
 
 /** Beyond this many keys with an unconfirmed set, the oldest failure is forgotten. */
 const unconfirmedMax = 20_000
+
+const outageCodes: readonly FaultCode[] = ['timeout', 'unavailable', 'quorum_unavailable']
 
 const isKeyv5 = 'useKeyPrefix' in Keyv.prototype
 
@@ -159,8 +162,11 @@ export class KeyvCarillon extends EventEmitter {
         () => false
       )
       this.#unconfirmed.set(name, set)
-      if (!(await set)) await this.#evict(name, set)
-      else if (this.#unconfirmed.get(name) === set) this.#unconfirmed.delete(name)
+      if (await set) return void (this.#unconfirmed.get(name) === set && this.#unconfirmed.delete(name))
+      const evicted = this.#evict(name, set)
+      // In an outage, the caller would wait for a second timeout.
+      const outcome = (await written.catch(() => undefined))?.[at]
+      if (outcome?.ok !== false || !outageCodes.includes(outcome.error.code)) await evicted
     })
     await Promise.all(ended)
     const errors = (await written).flatMap(outcome => (outcome.ok ? [] : outcome.error))

@@ -1,7 +1,7 @@
 import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keepTtl, noOptions } from '../../actors/coordinator/option-table.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
-import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
+import { type BucketProperties, hasProperties, type PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { isFault } from '../../model/fault.ts'
 import { type Key, pairTooLarge } from '../../model/key.ts'
@@ -30,7 +30,7 @@ import { ChangeFeed, type ChangesOptions } from './feeds/change-feed.ts'
 import type { Cleared, ClearOptions } from './calls/clear.ts'
 import { increment, type Incremented, type IncrementOptions } from './calls/increment.ts'
 import { take, type TakeOptions } from './calls/take.ts'
-import { badRequest, errorOf, type StoreError } from '../requests/errors.ts'
+import { badRequest, errorOf, Forbidden, type StoreError } from '../requests/errors.ts'
 import {
   foundOf,
   mayExpire,
@@ -77,6 +77,8 @@ import {
   type TouchOptions,
   type WriteOptions
 } from './operation-options.ts'
+import { FailingFast } from './calls/failing-fast.ts'
+import { isObject } from '../../model/value-checks.ts'
 import type { SessionMemory } from './calls/session-memory.ts'
 import { StoreCore, touchOf } from '../requests/store-core.ts'
 import { copyOfKey, keyIn, type StoreKey } from './values/store-key.ts'
@@ -134,6 +136,19 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   /** @internal A twin of this bucket whose `update` pauses for at most this multiple of the time of a lost attempt. */
   withShortPauses(pauseFactorMax: number): Bucket<T, K> {
     return new Bucket(this.name, { ...this.#ports, pauseFactorMax }, this.#codec, this.#session)
+  }
+
+  /** @internal A twin of this bucket for the adapters: see `FailingFast`. */
+  failingFast(): Bucket<T, K> {
+    const { core, timeoutMs } = this.#ports
+    if (!(core instanceof StoreCore)) return this
+    const fast = new FailingFast(core, timeoutMs)
+    const ports: BucketPorts = {
+      ...this.#ports,
+      core: fast,
+      clear: (...call) => fast.refusal() ?? this.#ports.clear(...call)
+    }
+    return new Bucket(this.name, ports, this.#codec, this.#session)
   }
 
   /**
@@ -450,7 +465,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   }
 
   /**
-   * Changes the given properties, and keeps the others. Needs the rights of an operator.
+   * Changes the given properties, and keeps the others. Needs the rights of an operator, unless nothing changes.
    * @returns all properties after the change
    * @throws {StoreError}
    */
@@ -460,7 +475,18 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
         throw badRequest(`bucket property ${name} is ${value}: expected a finite number`)
     checkSeconds(properties?.ttl, ttlPropertyOf, this.name)
-    return this.#properties('bucket-set', { properties }, options)
+    try {
+      return await this.#properties('bucket-set', { properties }, options)
+    } catch (error) {
+      if (!(error instanceof Forbidden)) throw error
+      // Programs configure their buckets at each start, also where an operator has done that for them.
+      const present = await this.properties(options).catch((why: unknown) => {
+        throw why instanceof Forbidden ? error : why
+      })
+      const { resizing: _, ...wanted } = JSON.parse(JSON.stringify(properties ?? {})) as Record<string, unknown>
+      if (isObject(properties) && hasProperties(present, wanted)) return present
+      throw error
+    }
   }
 
   /**
@@ -542,7 +568,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   #encoded(key: Key, value: T, options: PutOptions | undefined): EncodedValue {
     const encoded = ownBytesOf(this.#codec, value)
     const { doubtful } = this.#ports
-    if (options !== undefined && this.#codec instanceof JsonCodec) {
+    // Options that are no object are refused later.
+    if (options && this.#codec instanceof JsonCodec) {
       doubtful.check(key, options.context, encoded)
       doubtful.check(key, ifMatchOf(options.ifMatch), encoded)
     }
@@ -639,7 +666,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const put = { key, value: bytes, contentType, context: given, mode, ifMatch, ttlSeconds } as const
     // A burst relies on its last writes to replace the others. One with a signal has a core of its own, and may never be sent.
     const isBlind = mode !== 'create' && ifMatch === '' && given === undefined && ttlSeconds !== keepTtl
-    const kind = isBlind && core instanceof StoreCore ? mode : 'alone'
+    const kind = isBlind && (core instanceof StoreCore || core instanceof FailingFast) ? mode : 'alone'
     const send = (line: KeyLine) => core.put(put, quorum, timeoutMs, traceparent, line.first?.kind === mode)
     if (session === undefined) return this.#inTurn(key, kind, timeoutMs, send, bytes.length)
     const sendInSession = async () => {

@@ -140,6 +140,8 @@ export class Attempts {
   readonly #unflushed: Request[] = []
   /** When the connection was last lost, along with the answers on their way. */
   #cutMs = Number.NEGATIVE_INFINITY
+  /** When the latest outage began, also if requests wait for `resume`. */
+  #lostMs: number | undefined
   /** When the ring was last asked for, and how long to wait before asking again. */
   #staleAtMs = Number.NEGATIVE_INFINITY
   #staleMs = 0
@@ -268,7 +270,12 @@ export class Attempts {
 
   /** The connection is lost: answers on their way will not arrive. */
   disconnected(): void {
-    this.#cutMs = this.#clock.now()
+    this.#lostMs = this.#cutMs = this.#clock.now()
+  }
+
+  /** How long the bus has been without a connection; 0 if it has one. */
+  get outageMs(): number {
+    return this.#bus.connected || this.#lostMs === undefined ? 0 : this.#clock.now() - this.#lostMs
   }
 
   /**
@@ -276,6 +283,7 @@ export class Attempts {
    * @param lastFlush number of the last flush that the host may have received
    */
   suspend(lastFlush: number, why: string): void {
+    this.#lostMs = this.#clock.now()
     for (const request of this.inFlight.values()) {
       if (request.isUnsent) continue
       if (request.flush > lastFlush || request.message.kind === 'get') this.#awaitResume(request)
@@ -408,10 +416,10 @@ export class Attempts {
     if (this.#bus.connected) return this.#giveUp(request, refusalOf(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
-    this.#giveUp(request, withoutEffect(request, code, this.#withFailure('there is no connection to the cluster')))
+    this.#giveUp(request, withoutEffect(request, code, this.withFailure('there is no connection to the cluster')))
   }
 
-  #withFailure(why: string): string {
+  withFailure(why: string): string {
     return why + (this.#options.failureText?.() ?? '')
   }
 
@@ -516,7 +524,7 @@ export class Attempts {
     const { coordinator: failed, retries, window } = request
     const error = () =>
       typeof why === 'string'
-        ? withoutEffect(request, cause.code, this.#withFailure(`${why}: tried ${retries + request.backOffs + 1} times`))
+        ? withoutEffect(request, cause.code, this.withFailure(`${why}: tried ${retries + request.backOffs + 1} times`))
         : errorOf(why)
     const code = typeof why === 'string' || cause === heldUp ? cause.code : why.code
     if (code === 'overloaded' && window !== undefined)

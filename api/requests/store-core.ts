@@ -332,6 +332,14 @@ export class StoreCore implements Receiver {
     this.#attempts.disconnected()
   }
 
+  /** @returns undefined unless there has been no connection for that long, and requests would wait for one */
+  outageError(forMs: number): StoreError | undefined {
+    const { outageMs } = this.#attempts
+    if (outageMs < forMs || this.#isClosed || this.#unauthorized !== undefined) return undefined
+    const why = this.#attempts.withFailure(`there has been no connection to the store for ${Math.round(outageMs)} ms: try again`)
+    return errorOf(fault('unavailable', why, { outcome: 'refused' }))
+  }
+
   /** See `Attempts.suspend`. */
   suspend(lastFlush: number, why: string): void {
     this.#attempts.suspend(lastFlush, why)
