@@ -25,6 +25,7 @@ import { setAsideIfHealed } from './disk/set-aside.ts'
 import { saveSettings } from './embedded/last-settings.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
 import { checkBusServers } from './nats/bus-servers.ts'
+import { ConfigurationError } from './configuration/configuration-error.ts'
 import { namesakeOf } from './nats/host-routes.ts'
 import { ReturningHost } from './returning-host.ts'
 import { type Host, RunningHost } from './running-host.ts'
@@ -52,6 +53,10 @@ export type HostOptions = { readonly [P in SettingName]?: HostSettings[P] } & {
  * @throws {HostStartError} the host cannot start for an external reason: `code` gives its kind, and the message says what to do
  */
 export async function startHost(options: HostOptions = {}): Promise<Host> {
+  if (typeof options !== 'object' || options === null)
+    throw new ConfigurationError([
+      { key: 'options', source: 'startHost', text: `options are an object, not ${JSON.stringify(options)}` }
+    ])
   const { seeds, log, ...given } = options
   const { settings } = readConfiguration({
     hostname: 'carillon',

@@ -14,15 +14,22 @@ import { limits } from '../../model/limits.ts'
 import { type Cancellable, pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { abortable } from '../requests/abort.ts'
-import { importsText, missingAccess, missingRing } from './connection/access-check.ts'
+import { importsText, missingAccess, missingRing, withOtherCluster } from './connection/access-check.ts'
 import { timeoutAfter } from '../requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
-import { errorOf, shortageError } from '../requests/errors.ts'
-import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
+import { errorOf, isTemporaryError, shortageError, type StoreError } from '../requests/errors.ts'
+import {
+  connectError,
+  ClusterConnection,
+  type ClusterConnectionOptions,
+  isSilence,
+  isUnreached
+} from './connection/cluster-connection.ts'
 import { Greetings } from './connection/greetings.ts'
 import { HostsTime } from './connection/hosts-time.ts'
 import { RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
+import { checkingPorts, serversBehind } from './connection/wrong-address.ts'
 import { StoreCore } from '../requests/store-core.ts'
 import { Store, type StorePorts } from './store.ts'
 import { isAtReserve, lazily } from '../../runtime/descriptors.ts'
@@ -55,7 +62,7 @@ export async function connect(options: ConnectOptions): Promise<Store> {
 export async function loggedIn(settings: ClientSettings): Promise<ClientSettings> {
   if (settings.tls?.cert === undefined || (settings.user ?? settings.authenticator) !== undefined) return settings
   const { withCertificate } = await loadLogin()
-  return withCertificate(settings)
+  return checkingPorts(withCertificate(settings), settings)
 }
 
 /** What the caller knows about the hosts. Most of it is for a host's store in its own process. */
@@ -77,12 +84,13 @@ export async function connectWith(settings: ClientSettings, place: StorePlace = 
   const opening: Opening = {
     opened: [],
     lastError: undefined,
-    isOver: false,
+    wrongPorts: [],
+    over: new AbortController(),
     mayPass: place.awaitsHost === true ? isUnreached : isSilence
   }
   let timer: Cancellable | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = timeoutAfter(systemClock, settings.connectTimeoutMs, () => reject(lateError(settings, opening.lastError)))
+    timer = timeoutAfter(systemClock, settings.connectTimeoutMs, () => reject(lateError(settings, opening)))
   })
   try {
     return await abortable({ signal }, () => Promise.race([open(settings, opening, place), late]))
@@ -93,13 +101,15 @@ export async function connectWith(settings: ClientSettings, place: StorePlace = 
     for (const each of opened) await each.close()
     throw error
   } finally {
-    opening.isOver = true
+    opening.over.abort()
     timer?.cancel()
   }
 }
 
-function lateError(settings: ClientSettings, last: Error | undefined): Error {
+function lateError(settings: ClientSettings, { lastError: last, wrongPorts }: Opening): Error {
   const { servers, cluster, connectTimeoutMs } = settings
+  if (wrongPorts.length > 0)
+    return errorOf(fault('unavailable', `no server answers at ${servers.join(', ')}: ${wrongPorts.join('; ')}`))
   if (last !== undefined && isUnreached(last)) return last
   const advice = `on your own NATS servers, allow the hosts to publish to ${inboxPrefixOf(settings)}.> and _R_.>`
   const why = last === undefined ? '' : `: ${last.message}; ${advice}; ${importsText(settings)}`
@@ -126,8 +136,10 @@ interface Opening {
   /** Resources to close if connecting fails. */
   readonly opened: { close(): unknown }[]
   lastError: Error | undefined
-  /** Whether the caller no longer waits. */
-  isOver: boolean
+  /** Says which addresses are other ports of a host, while none of the rest has answered. */
+  wrongPorts: readonly string[]
+  /** Aborts when the caller no longer waits. */
+  readonly over: AbortController
   /** Whether a failure to connect is retried. Silence always is, since a server may only have paused for a moment. */
   readonly mayPass: (error: unknown) => boolean
 }
@@ -149,10 +161,47 @@ export async function retried<R>(attempt: () => Promise<R>, mayRetry: (error: un
 async function reach<Connection>(opening: Opening, connect: () => Promise<Connection>): Promise<Connection> {
   const connection = await retried(connect, error => {
     opening.lastError = error as Error
-    return !opening.isOver && opening.mayPass(error)
+    return !opening.over.signal.aborted && opening.mayPass(error)
   })
   opening.lastError = undefined
   return connection
+}
+
+/** @throws {StoreError} */
+async function firstConnection(options: ClusterConnectionOptions, opening: Opening): Promise<ClusterConnection> {
+  const attempt = reach(opening, () => ClusterConnection.connect(options))
+  attempt.then(
+    connection => opening.opened.push(connection),
+    () => {}
+  )
+  const connection = await checkingPorts(attempt, options, {
+    signal: opening.over.signal,
+    onWrong: wrong => (opening.wrongPorts = wrong)
+  })
+  opening.wrongPorts = []
+  return connection
+}
+
+/**
+ * The ring according to a data thread.
+ * @throws {StoreError}
+ */
+async function ringAtThread(connection: ClusterConnection, cluster: string, opening: Opening): Promise<RingView> {
+  const mayRetry = (error: unknown): boolean => !opening.over.signal.aborted && isTemporaryError(error)
+  return retried(() => connection.ring(ringTimeoutMs), mayRetry).catch(async (error: StoreError) => {
+    const { current } = connection
+    throw current === undefined ? error : errorOf(await withOtherCluster(error.fault, current, cluster))
+  })
+}
+
+/** Replaces the address of a data thread by those of the hosts' nats-servers. */
+async function leaveThread(connection: ClusterConnection, settings: ClientSettings, opening: Opening): Promise<ClientSettings> {
+  const thread = connection.current!.address
+  const servers = serversBehind(thread, await ringAtThread(connection, settings.cluster, opening), settings)
+  await connection.close()
+  const text = `${thread} is the port of a data thread, so the client connects to ${servers.join(', ')} instead: put that into servers`
+  process.emitWarning(text, { code: 'CARILLON_THREAD_PORT' })
+  return { ...settings, servers }
 }
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
@@ -164,10 +213,8 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   // The credentials of a host's own store never end, but other servers refuse them while its own restarts.
   const refused = place.application === undefined ? (why: Fault | undefined) => openCore?.refuse(why) : undefined
   const others = (): readonly string[] => (view?.hosts ?? []).flatMap(({ name }) => nearServerOf(view, name, settings)?.url ?? [])
-  const connection = await reach(opening, () =>
-    ClusterConnection.connect({ servers, cluster, name, tls, others, refused, ...loginIn(settings) })
-  )
-  opened.push(connection)
+  const connection = await firstConnection({ servers, cluster, name, tls, others, refused, ...loginIn(settings) }, opening)
+  if (connection.current?.isThread === true) return open(await leaveThread(connection, settings, opening), opening, place)
   const links = linksOf(settings, place, () => view)
   const bus = await reach(opening, () => openBus(settings, others, links, () => core.disconnected()))
   opened.push(bus)

@@ -149,7 +149,8 @@ export class HomeConnection {
       onStatus: ({ type, detail }) => {
         if (link === undefined || link !== this.#link) return
         if (type === 'disconnected') lost()
-        if (type === 'disconnected' || type === 'silent') void this.#failOver(link)
+        // The library may reconnect to a data thread whose port is among the servers.
+        if (type === 'disconnected' || type === 'silent' || link.isThread) void this.#failOver(link)
         if (type === 'leaving' && this.#options.others !== undefined) void this.#leaveBehind(link)
         if (type !== 'closed' && type !== 'silent' && type !== 'leaving') onStatus({ type, detail })
       },
@@ -164,7 +165,7 @@ export class HomeConnection {
   }
 
   #isAway(link: NatsLink): boolean {
-    return !this.#isClosed && (link.isSilent || !link.connected)
+    return !this.#isClosed && (link.isSilent || !link.connected || link.isThread)
   }
 
   /** The server is silent or gone: switches to another one, unless it recovers first. */

@@ -7,6 +7,7 @@ import type { NatsLogin } from './nats-login.ts'
 import { natsTls, type TlsMaterial } from './nats-tls.ts'
 import { reconnectPauseMs } from './reconnect-pause.ts'
 import { clearTimeout, performance, setTimeout } from '../real-time.ts'
+import { portOf } from './server-search.ts'
 import { SilenceWatch } from './silence-watch.ts'
 import { checkedInbox, checkSubject } from '../subjects/subject.ts'
 import { replySubject } from '../subjects/user-subject.ts'
@@ -130,6 +131,11 @@ export class NatsLink {
   /** The server accepts data but does not answer. */
   get isSilent(): boolean {
     return this.#silence?.isSilent === true
+  }
+
+  /** Whether the other end is a data thread instead of a nats-server. */
+  get isThread(): boolean {
+    return portOf(this.#nc.info) === 'thread'
   }
 
   /** The server's name, which is its host's; '' if unknown. */

@@ -1,8 +1,9 @@
 import { lookup, type LookupAddress, type LookupOptions } from 'node:dns'
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { connect as connectByTls } from 'node:tls'
+import type { TlsOptions } from 'nats'
 import { hostnameOf, natsTls, type TlsMaterial, withNames } from './nats-tls.ts'
-import { performance, setTimeout, wait } from '../real-time.ts'
+import { clearTimeout, performance, setTimeout, wait } from '../real-time.ts'
 import { reconnectStepMs } from './reconnect-pause.ts'
 
 /** What a nats-server sends on every new connection. */
@@ -11,7 +12,12 @@ export interface Greeting {
   readonly host: string
   /** Client addresses of the other servers in the cluster. */
   readonly others: readonly string[]
+  /** Missing for the port at which a nats-server takes clients. */
+  readonly port?: Exclude<NatsPort, 'client'>
 }
+
+/** The kinds of port that send a greeting. */
+export type NatsPort = 'client' | 'thread' | 'route' | 'gateway'
 
 /** One round of a search for a server. */
 export interface SearchRound {
@@ -28,7 +34,7 @@ const natsPort = 4222
  */
 const nextMs = 100
 /** How long a server may take to greet, at the start of an outage. */
-const greetingMsMax = 1_000
+export const greetingMsMax = 1_000
 /** How long the result of a slow lookup is kept. It has to outlast the pause between two rounds. */
 const lookupKeptMs = 5_000
 /** Number of further servers tried in one round. They may not be reachable from here. */
@@ -50,14 +56,9 @@ export async function* greetingServers(
   { outageMs, failed }: SearchRound = { outageMs: 0 }
 ): AsyncGenerator<string, undefined> {
   const limitMs = reconnectStepMs(greetingMsMax, outageMs)
-  const greet = (server: string): Promise<Greeting> =>
-    greetingOf(server, AbortSignal.timeout(limitMs), tlsFor(server, given, tls)).catch((error: Error) => {
-      failed?.(server, error)
-      throw error
-    })
   let wanted = serversBeside(left, given, others)
   for (;;) {
-    const found = await firstToGreet(wanted, greet)
+    const found = await firstToGreet(wanted, { nextMs, limitMs, tlsOf: server => tlsFor(server, given, tls), failed })
     if (found === undefined) return
     yield found
     wanted = wanted.filter(server => server !== found)
@@ -77,23 +78,66 @@ export function serversBeside(left: string, given: readonly string[], others: re
   return [...shuffled(given.filter(server => !isLeft(server))), ...shuffled(further).slice(0, othersMax), ...given.filter(isLeft)]
 }
 
-function shuffled<Server>(servers: readonly Server[]): Server[] {
+export function shuffled<Server>(servers: readonly Server[]): Server[] {
   return servers
     .map(server => ({ server, order: Math.random() }))
     .sort((a, b) => a.order - b.order)
     .map(({ server }) => server)
 }
 
-/** @returns the first server that greets, tried in this order; undefined if none does */
-async function firstToGreet(
-  servers: readonly string[],
-  greet: (server: string) => Promise<Greeting>
+export interface GreetingTerms {
+  /** How long to wait for one server before the next is tried in parallel. */
+  readonly nextMs: number
+  /** How long each server has to greet. */
+  readonly limitMs: number
+  tlsOf(server: string): TlsMaterial | undefined
+  /** Called for each server that does not greet, until one does. */
+  readonly failed?: SearchRound['failed'] | undefined
+}
+
+/** @returns the first server that greets at its port for clients, tried in this order; undefined if none does */
+export async function firstToGreet(servers: readonly string[], terms: GreetingTerms): Promise<string | undefined> {
+  const attempts: AbortController[] = []
+  let isOver = false
+  const greet = async (server: string): Promise<string> => {
+    const attempt = new AbortController()
+    const limit = setTimeout(() => attempt.abort(), terms.limitMs)
+    attempts.push(attempt)
+    try {
+      const { port } = await greetingOf(server, attempt.signal, terms.tlsOf(server))
+      if (port !== undefined) throw new Error(`it is a ${port} port, not one for clients`)
+      return server
+    } catch (error) {
+      if (!isOver) terms.failed?.(server, error as Error)
+      throw error
+    } finally {
+      clearTimeout(limit)
+    }
+  }
+  try {
+    return await firstToSucceed(servers, terms.nextMs, greet)
+  } finally {
+    // The socket to a silent server would keep the program alive.
+    isOver = true
+    for (const attempt of attempts) attempt.abort()
+  }
+}
+
+/**
+ * Tries the addresses in order, and begins the next attempt if the last one has failed or takes longer than `afterMs`.
+ * @returns the first result; undefined if all attempts fail
+ */
+export async function firstToSucceed(
+  addresses: readonly string[],
+  afterMs: number,
+  attempt: (address: string) => Promise<string>
 ): Promise<string | undefined> {
-  const asked: Promise<string>[] = []
-  const first = (): Promise<string | undefined> => Promise.any(asked).catch(() => undefined)
-  for (const server of servers) {
-    asked.push(greet(server).then(() => server))
-    const found = await Promise.race([first(), wait(nextMs, undefined)])
+  const begun: Promise<string>[] = []
+  const first = (): Promise<string | undefined> => Promise.any(begun).catch(() => undefined)
+  for (const address of addresses) {
+    const latest = attempt(address)
+    begun.push(latest)
+    const found = await Promise.race([first(), latest.catch(() => undefined), wait(afterMs, undefined)])
     if (found !== undefined) return found
   }
   return first()
@@ -134,12 +178,21 @@ const lookUpShuffled: LookupFunction = (name, options, found) =>
     (error: Error) => found(error, [])
   )
 
-function socketTo(server: string, host: string, tls: TlsMaterial | undefined): Socket {
+export function addressOfServer(server: string): { readonly host: string; readonly port: number } {
   const { port } = new URL(server.includes('://') ? server : `nats://${server}`)
-  const address = { host, port: port === '' ? natsPort : Number(port), lookup: lookUpShuffled, autoSelectFamily: true }
-  if (tls?.handshakeFirst !== true) return connect(address)
-  return connectByTls({ ...address, servername: isIP(host) === 0 ? host : '', ...natsTls(tls, server).tls })
+  return { host: hostnameOf(server) ?? server, port: port === '' ? natsPort : Number(port) }
 }
+
+function socketTo(server: string, host: string, tls: TlsMaterial | undefined): Socket {
+  const address = { ...addressOfServer(server), lookup: lookUpShuffled, autoSelectFamily: true }
+  if (tls?.handshakeFirst !== true) return connect(address)
+  // The options of a connection, from `natsTls`, already say which names they accept.
+  const options = 'checkServerIdentity' in tls ? (tls as TlsOptions) : natsTls(tls, server).tls
+  return connectByTls({ ...address, servername: isIP(host) === 0 ? host : '', ...options })
+}
+
+/** A server has sent nothing in time. */
+export class NoGreeting extends Error {}
 
 /**
  * Waits for a server's greeting. The kernel accepts connections even for a frozen server, which then sends nothing.
@@ -161,7 +214,7 @@ export function greetingOf(server: string, signal: AbortSignal, tls?: TlsMateria
       reject(why)
     }
     const giveUp = (): void =>
-      fail(new Error(socket.connecting ? 'it cannot be reached' : 'it accepts connections but does not answer'))
+      fail(new NoGreeting(socket.connecting ? 'it cannot be reached' : 'it accepts connections but does not answer'))
     signal.addEventListener('abort', giveUp)
     socket.setEncoding('latin1')
     socket.on('error', fail)
@@ -181,13 +234,27 @@ export function greetingOf(server: string, signal: AbortSignal, tls?: TlsMateria
 function greetingIn(line: string, server: string, hostname: string): Greeting | undefined {
   if (!line.startsWith('INFO ')) return undefined
   try {
-    const { server_name: host, connect_urls: urls } = JSON.parse(line.slice(5)) as Record<string, unknown>
+    const info = JSON.parse(line.slice(5)) as Record<string, unknown>
+    const { server_name: host, connect_urls: urls } = info
+    const port = portOf(info)
     const scheme = server.startsWith('tls://') ? 'tls://' : 'nats://'
     const others = Array.isArray(urls) ? urls.filter(url => typeof url === 'string').map(url => `${scheme}${url}`) : []
-    return { host: typeof host === 'string' ? host : '', others: others.filter(other => isUsableByClient(other, hostname)) }
+    return {
+      host: typeof host === 'string' ? host : '',
+      others: others.filter(other => isUsableByClient(other, hostname)),
+      ...(port !== 'client' && { port })
+    }
   } catch {
     return undefined
   }
+}
+
+/** Tells the kind of a port by its greeting. Only a data thread uses its name as its id, and only routes announce `lnoc`. */
+export function portOf(info: Partial<Record<'server_id' | 'server_name' | 'lnoc' | 'gateway', unknown>> = {}): NatsPort {
+  const { server_id: id, server_name: name, lnoc, gateway } = info
+  if (id === name && typeof name === 'string' && /-data-\d+$/.test(name)) return 'thread'
+  if (lnoc === true) return 'route'
+  return typeof gateway === 'string' ? 'gateway' : 'client'
 }
 
 /**

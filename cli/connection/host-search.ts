@@ -2,8 +2,11 @@ import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { retried } from '../../api/client/client.ts'
 import type { ClientSettings } from '../../api/client/client-options.ts'
 import { ClusterConnection, isSilence } from '../../api/client/connection/cluster-connection.ts'
-import { errorOf, StoreError } from '../../api/requests/errors.ts'
+import { errorOf, Forbidden, StoreError } from '../../api/requests/errors.ts'
 import { nearServerOf } from '../../api/client/connection/near-server.ts'
+import { checkingPorts, serversBehind, wrongPortError } from '../../api/client/connection/wrong-address.ts'
+import { withOtherCluster } from '../../api/client/connection/access-check.ts'
+import { portText } from '../../bus/nats/wrong-port.ts'
 import { loginIn } from '../../bus/nats/nats-login.ts'
 import { type Greeting, greetingOf, tlsFor } from '../../bus/nats/server-search.ts'
 import { fault } from '../../model/fault.ts'
@@ -42,7 +45,8 @@ async function contactOf(
   const { cluster, servers } = settings
   const beganMs = performance.now()
   const tls = tlsFor(server, servers, settings.tls)
-  const greeting = await greetingOf(server, signal, tls)
+  const greeting = await checkingPorts(greetingOf(server, signal, tls), { servers: [server], tls }, { signal })
+  if (greeting.port === 'route' || greeting.port === 'gateway') throw wrongPortError([portText(server, greeting.port)])
   greeted(greeting)
   const connection = await retried(
     () => ClusterConnection.connect({ servers: [server], cluster, ...loginIn(settings), tls }),
@@ -51,7 +55,16 @@ async function contactOf(
   const close = (): void => void connection.close()
   signal.addEventListener('abort', close)
   try {
-    const ring = await ringOf(connection, signal)
+    const ring = await ringOf(connection, signal).catch(async (error: Error) => {
+      const { current } = connection
+      if (!(error instanceof Forbidden) || current === undefined) throw error
+      throw errorOf(await withOtherCluster(error.fault, current, cluster))
+    })
+    if (greeting.port === 'thread') {
+      close()
+      const own = ring.hosts.filter(({ name }) => greeting.host.startsWith(`${name}-data-`))
+      return await contactOf(serversBehind(server, { ...ring, hosts: own }, settings)[0]!, settings, signal, greeted)
+    }
     const heardMs = performance.now()
     return { server, host: greeting.host, connection, ring, tookMs: heardMs - beganMs, heardMs }
   } catch (error) {

@@ -3,6 +3,7 @@ import type { Credentials } from '../../bus/server/nats-config.ts'
 import { HostConnection, type HostConnectionOptions } from '../../bus/nats/host-connection.ts'
 import { isRefusal } from '../../bus/nats/nats-connect.ts'
 import { tlsFailureOf, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import { wrongPorts } from '../../bus/nats/wrong-port.ts'
 import { wait } from '../../bus/real-time.ts'
 import { limits } from '../../model/limits.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
@@ -37,7 +38,10 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
   try {
     connection = await HostConnection.open({ ...access, name: `carillon check ${name}` })
   } catch (error) {
-    throw refuse(failureOf(error as Error), error)
+    const wrong = await wrongPorts(busServers, ['client', 'tls-first'], access.tls)
+    if (wrong.length === busServers.length)
+      throw refuse(`cannot be used: ${wrong.join('; ')}. Give their ports for clients`, error)
+    throw refuse([failureOf(error as Error), ...wrong].join('; '), error)
   }
   try {
     const payload = connection.info?.max_payload ?? 0

@@ -3,10 +3,13 @@ import { clientsAtServers, type ConnectedClient } from '../../bus/links/connecte
 import { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import { wrongPorts } from '../../bus/nats/wrong-port.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { type RouteMember, RouteWatch } from '../../bus/server/route-watch.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import type { Log } from '../../runtime/log.ts'
+import { pause } from '../../runtime/time/clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { clusterFileIn, isAloneIn } from '../disk/cluster-file.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 
@@ -53,10 +56,23 @@ function serverNameAt(seed: string): Promise<string | undefined> {
   })
 }
 
+/** How long a new host waits to be let in before it examines the addresses in `join`. */
+const joinMsUsual = 5_000
+
+/** A nats-server retries a route for ever, without saying that the address is another kind of port. */
+async function warnOfWrongSeeds(settings: Place, tls: TlsMaterial | undefined, log: Log, signal: AbortSignal): Promise<void> {
+  if (settings.join.length === 0) return
+  await pause(systemClock, joinMsUsual, signal)
+  if (signal.aborted || membersOf(settings).length > 0) return
+  for (const wrong of await wrongPorts(settings.join, ['route', 'tls-first'], tls, signal))
+    log.warn({ join: settings.join }, `this host cannot join, because ${wrong}: put the route.port of that host into join`)
+}
+
 /** Monitors the routes of a host's nats-server until it is closed. */
 export class HostRoutes {
   readonly #connection: HostConnection
   readonly #watch: RouteWatch
+  readonly #closed = new AbortController()
 
   private constructor(connection: HostConnection, watch: RouteWatch) {
     this.#connection = connection
@@ -83,7 +99,11 @@ export class HostRoutes {
         log.info({ missing }, missing.length > 0 ? 'nats-server is connecting to members without a route' : 'routes changed'),
       onError: error => log.debug({ error: String(error) }, 'the routes of nats-server could not be read')
     })
-    return new HostRoutes(connection, watch)
+    const routes = new HostRoutes(connection, watch)
+    warnOfWrongSeeds(settings, tls, log, routes.#closed.signal).catch(error =>
+      log.debug({ error: String(error) }, 'the addresses in join could not be examined')
+    )
+    return routes
   }
 
   connections(): Promise<readonly PeerConnection[]> {
@@ -96,6 +116,7 @@ export class HostRoutes {
   }
 
   async close(): Promise<void> {
+    this.#closed.abort()
     this.#watch.close()
     await this.#connection.close()
   }

@@ -9,6 +9,7 @@ import { wireOfAll, wireOfGroupsAndRanges } from '../../../model/wire-version.ts
 import type { ClientSettings } from '../client-options.ts'
 import { isDenied, isUnheard } from './cluster-connection.ts'
 import type { ServerConnection } from './server-connection.ts'
+import { otherCluster } from './wrong-address.ts'
 
 /*
  * NATS silently drops messages that an account does not import. Without these checks, a client would connect, and its writes
@@ -61,7 +62,7 @@ export async function missingRing(
   const ring = ringSubject(cluster)
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const answer = await ask(connection, ring)
-    if (answer === 'denied') return denial([ring, clientDoorWildcard(cluster)], settings)
+    if (answer === 'denied') return withOtherCluster(denial([ring, clientDoorWildcard(cluster)], settings), connection, cluster)
     if (answer !== 'unheard') return undefined
     await wait(pauseMs)
   }
@@ -69,7 +70,16 @@ export async function missingRing(
   const hasHost = (await ask(connection, kvSubject(cluster, 'get', 'default').subject)) === 'answered'
   if ((await ask(connection, ring)) !== 'unheard') return undefined
   if (hasHost) return fault('forbidden', `${ring} does not reach the hosts: ${importsText(settings)}`)
-  return awaitsHost ? undefined : fault('unavailable', `nothing listens on ${ring}: start a host, or, ${importsText(settings)}`)
+  if (awaitsHost) return undefined
+  const unheard = fault('unavailable', `nothing listens on ${ring}: start a host, or, ${importsText(settings)}`)
+  return withOtherCluster(unheard, connection, cluster)
+}
+
+/** A request for the ring also fails if the client has the wrong name for the cluster. Names that cause if it may apply. */
+export async function withOtherCluster(why: Fault, connection: ServerConnection, cluster: string): Promise<Fault> {
+  const other = await otherCluster(connection, cluster)
+  if (other === undefined) return why
+  return { ...why, detail: other.isCertain ? other.text : `${other.text}. If the name is right, ${why.detail}` }
 }
 
 /** Tries the way of data requests and of their replies: a host is asked to publish to an inbox. @returns undefined if it works */
@@ -84,10 +94,8 @@ export async function missingAccess(
     return inboxPrefix === undefined
       ? undefined
       : refusal(`a host is too old to reply to ${inboxPrefix}.>: upgrade all hosts, or set inboxPrefix to _INBOX`)
-  // The hosts' own servers and threads allow the usual subjects.
-  const isUsual =
-    userOf(user, password) !== undefined ||
-    hosts.some(({ name }) => name === connection.serverName || connection.serverName.startsWith(`${name}-data-`))
+  // The hosts' own servers allow the usual subjects.
+  const isUsual = userOf(user, password) !== undefined || hosts.some(({ name }) => name === connection.serverName)
   if ((isUsual && inboxPrefix === undefined) || !connection.isOpen) return undefined
   const [door, prefix] = [clientDoorWildcard(cluster), inboxPrefixOf(settings)]
   const inbox = `${prefix}.${randomBytes(16).toString('hex')}`

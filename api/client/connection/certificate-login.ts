@@ -1,6 +1,8 @@
+import { setMaxListeners } from 'node:events'
 import { request } from 'node:https'
 import { connectToNats } from '../../../bus/nats/nats-connect.ts'
 import { natsTls, type TlsMaterial } from '../../../bus/nats/nats-tls.ts'
+import { firstToGreet, firstToSucceed } from '../../../bus/nats/server-search.ts'
 import { ringSubject } from '../../../bus/subjects/subject.ts'
 import { certificateGuest } from '../../../bus/subjects/user-subject.ts'
 import { loginOf } from '../../../model/access/user-token.ts'
@@ -16,6 +18,8 @@ const answerMsMin = 5_000
 const replyBytesMax = 16 * 1024
 /** Maximum number of attempts per nats-server. While a server reloads its users, it may close newly opened connections. */
 const attemptsMax = 3
+/** How long to wait for one server or host before the next is asked as well. */
+const nextMs = 250
 
 /**
  * Logs in with the client certificate, if it belongs to a user and no other credentials are given. A nats-server does not compare
@@ -30,15 +34,17 @@ export async function withCertificate(settings: ClientSettings): Promise<ClientS
   const certificateUser = user === undefined && tls?.cert !== undefined ? userInPem(tls.cert, cluster) : undefined
   if (tls === undefined || certificateUser === undefined) return settings
   let failure: StoreError | undefined
-  for (const server of servers) {
+  const terms = { nextMs, limitMs: answerMsOf(servers), tlsOf: () => tls }
+  const first = servers.length > 1 ? await firstToGreet(servers, terms) : undefined
+  for (const server of new Set([first ?? [], servers].flat())) {
     try {
       const hostUrls = await httpsUrlsOf(server, settings, answerMsOf(servers))
-      for (const hostUrl of hostUrls) {
-        const token = await tokenAt(hostUrl, tls, certificateUser.user, answerMsOf(hostUrls)).catch(error => {
-          failure = error as StoreError
+      const token = await firstToken(hostUrls, (hostUrl, signal) =>
+        tokenAt(hostUrl, tls, certificateUser.user, answerMsOf(hostUrls), signal).catch(error => {
+          throw (failure = error as StoreError)
         })
-        if (token !== undefined) return { ...settings, user: loginOf(token), password: token }
-      }
+      )
+      if (token !== undefined) return { ...settings, user: loginOf(token), password: token }
     } catch (error) {
       failure ??= connectError(error, [server])
     }
@@ -47,6 +53,16 @@ export async function withCertificate(settings: ClientSettings): Promise<ClientS
     failure ??
     errorOf(fault('unavailable', `none of the hosts listed by ${servers.join(', ')} accepts client certificates: try again`))
   )
+}
+
+/** Asks the hosts in turn, without waiting for a silent one. @returns undefined if none gives a token */
+async function firstToken(
+  hostUrls: readonly string[],
+  ask: (hostUrl: string, signal: AbortSignal) => Promise<string>
+): Promise<string | undefined> {
+  const over = new AbortController()
+  setMaxListeners(hostUrls.length, over.signal)
+  return firstToSucceed(hostUrls, nextMs, hostUrl => ask(hostUrl, over.signal)).finally(() => over.abort())
 }
 
 /** Asks a nats-server for the HTTPS URLs of the hosts. */
@@ -67,12 +83,18 @@ async function httpsUrlsOf(server: string, { tls, cluster }: ClientSettings, tim
 }
 
 /** Exchanges the certificate for a token at one host. @throws {StoreError} */
-export function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: string, timeout: number): Promise<string> {
+export function tokenAt(
+  hostUrl: string,
+  { ca, cert, key }: TlsMaterial,
+  user: string,
+  timeout: number,
+  signal?: AbortSignal
+): Promise<string> {
   const outdated = `there is no user ${user}, or its token was replaced after the certificate was issued: ask an admin for a new one`
   return new Promise((resolve, reject) => {
     const fail = (code: 'unauthorized' | 'unavailable', why: string): void =>
       reject(errorOf(fault(code, `${hostUrl} did not accept the certificate: ${why}`)))
-    const options = { ca, cert, key, agent: false, timeout, minVersion: 'TLSv1.2' } as const
+    const options = { ca, cert, key, agent: false, timeout, signal, minVersion: 'TLSv1.2' } as const
     const sent = request(`${hostUrl}/api/v1/access/token`, options, response => {
       const body = new CollectedBytes(replyBytesMax)
       response.on('data', (chunk: Buffer) => {

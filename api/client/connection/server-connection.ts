@@ -5,6 +5,7 @@ import { connectToNats, loginOptions } from '../../../bus/nats/nats-connect.ts'
 import type { NatsLogin } from '../../../bus/nats/nats-login.ts'
 import { natsTls, type TlsMaterial } from '../../../bus/nats/nats-tls.ts'
 import { realWallMs } from '../../../bus/real-time.ts'
+import { portOf } from '../../../bus/nats/server-search.ts'
 import { SilenceWatch } from '../../../bus/nats/silence-watch.ts'
 import { fault } from '../../../model/fault.ts'
 import { systemClock } from '../../../runtime/time/system-clock.ts'
@@ -89,6 +90,16 @@ export class ServerConnection {
   /** A host's own server is named after the host. */
   get serverName(): string {
     return this.#nc.info?.server_name ?? ''
+  }
+
+  /** Name of the server's NATS cluster. At a host's own server, it begins with the name of the host's cluster. */
+  get serverCluster(): string {
+    return this.#nc.info?.cluster ?? ''
+  }
+
+  /** Whether the other end is a data thread instead of a nats-server. */
+  get isThread(): boolean {
+    return portOf(this.#nc.info) === 'thread'
   }
 
   /** Whether the connection accepts subscriptions; a retiring one does not. */
