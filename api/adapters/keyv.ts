@@ -162,11 +162,12 @@ export class KeyvCarillon extends EventEmitter {
         () => false
       )
       this.#unconfirmed.set(name, set)
-      if (await set) return void (this.#unconfirmed.get(name) === set && this.#unconfirmed.delete(name))
-      const evicted = this.#evict(name, set)
-      // In an outage, the caller would wait for a second timeout.
-      const outcome = (await written.catch(() => undefined))?.[at]
-      if (outcome?.ok !== false || !outageCodes.includes(outcome.error.code)) await evicted
+      if (!(await set)) {
+        const evicted = this.#evict(name, set)
+        // In an outage, the caller would wait for a second timeout.
+        const outcome = (await written.catch(() => undefined))?.[at]
+        if (outcome?.ok !== false || !outageCodes.includes(outcome.error.code)) await evicted
+      } else if (this.#unconfirmed.get(name) === set) this.#unconfirmed.delete(name)
     })
     await Promise.all(ended)
     const errors = (await written).flatMap(outcome => (outcome.ok ? [] : outcome.error))

@@ -12,7 +12,10 @@ const timeout = 600_000
 /** An address that accepts connections, and then does only this. */
 async function addressThat(t: Test, treat: (socket: Socket) => void = () => {}) {
   const sockets: Socket[] = []
-  const treatment = (socket: Socket): void => void (sockets.push(socket.resume()), treat(socket))
+  const treatment = (socket: Socket): void => {
+    sockets.push(socket.resume())
+    treat(socket)
+  }
   return { sockets, url: await unsteadyFront(t, 1, Array(100).fill(treatment)) }
 }
 
