@@ -8,7 +8,6 @@ import { operationOf } from '../../model/count.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { countedType } from '../../model/versions/counted-versions.ts'
 import { merge, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
@@ -138,41 +137,55 @@ t.test('increment: the copies are lost → every call of the batch is indetermin
   t.equal((await bucket.increment('k')).value, 4)
 })
 
-t.test('increment: a count beside other versions → a write or delete wins, or else the newest count', async t => {
-  const { hosts, store } = await rigOf(t)
-  const bucket = store.bucket('plain')
-  const count = (number: number) => ({ value: Buffer.from(String(number)), contentType: countedType })
-  const written = { value: Buffer.from('100'), contentType: 'application/json' }
-  const deleted = { value: Buffer.alloc(0), tombstone: true }
-  // Oldest first.
-  const cases: [versions: Partial<Sibling>[], shown: number | undefined][] = [
-    [[count(9), count(4)], 4],
-    [[written, count(9)], 100],
-    [[deleted, count(9), count(4)], undefined],
-    [[deleted, written, count(9)], 100],
-    [[count(9), { ...deleted, expiresMs: 5 }], 9],
-    [[count(9), { ...count(4), expiresMs: 5 }], 9]
-  ]
-  for (const [at, [versions, shown]] of cases.entries()) {
-    const key = `k${at}`
-    const records = versions.map((version, index) => decodeSiblings(recordOf(vnodeIdOf(50 + index, 1), 1 + index, version)))
-    for (const host of hosts.hosts.keys()) hosts.plant(host, keyOfText('plain', key), encodeSiblings(records.reduce(merge)))
-    t.strictSame(
-      (await bucket.get(key))?.siblings.map(({ value }) => value),
-      shown && [shown]
-    )
-    t.equal(await bucket.touch(key, 0), shown !== undefined)
-    t.equal((await bucket.increment(key)).value, (shown ?? 0) + 1)
+t.test(
+  'increment: a count beside other versions → a write or delete wins, then a count that has followed one, or else the newest count',
+  async t => {
+    const { hosts, store } = await rigOf(t)
+    const bucket = store.bucket('plain')
+    const count = (number: number, origin = '0-10') => ({
+      value: Buffer.from(String(number)),
+      contentType: `application/json; counted=${origin}`
+    })
+    const written = { value: Buffer.from('100'), contentType: 'application/json' }
+    const deleted = { value: Buffer.alloc(0), tombstone: true }
+    // Oldest first.
+    const cases: [versions: Partial<Sibling>[], shown: number | undefined][] = [
+      [[count(9), count(4)], 4],
+      [[written, count(9)], 100],
+      [[deleted, count(9), count(4)], undefined],
+      [[deleted, written, count(9)], 100],
+      [[count(1, '20-25'), count(9)], 1],
+      [[count(1, '20-25'), count(9, '0-30')], 9],
+      [[count(101, '20-20'), count(9, '0-30')], 101],
+      [[count(9), { ...deleted, expiresMs: 5 }], 9],
+      [[count(9), { ...count(4), expiresMs: 5 }], 9]
+    ]
+    for (const [at, [versions, shown]] of cases.entries()) {
+      const key = `k${at}`
+      const records = versions.map((version, index) => decodeSiblings(recordOf(vnodeIdOf(50 + index, 1), 1 + index, version)))
+      for (const host of hosts.hosts.keys()) hosts.plant(host, keyOfText('plain', key), encodeSiblings(records.reduce(merge)))
+      t.strictSame(
+        (await bucket.get(key))?.siblings.map(({ value }) => value),
+        shown && [shown]
+      )
+      t.equal(await bucket.touch(key, 0), shown !== undefined)
+      t.equal((await bucket.increment(key)).value, (shown ?? 0) + 1)
+    }
+    await Promise.all([bucket.put('two', 1), bucket.put('two', 2)])
+    await rejectsWith(t, bucket.increment('two'), { code: 'too_many_siblings', outcome: 'refused' })
   }
-  await Promise.all([bucket.put('two', 1), bucket.put('two', 2)])
-  await rejectsWith(t, bucket.increment('two'), { code: 'too_many_siblings', outcome: 'refused' })
-})
+)
 
-t.test('increment: an update keeps the content type that it has read → its value is not taken for a count', async t => {
+t.test('increment: an earlier client writes the stored content type back → its value is not taken for a count', async t => {
   const bucket = (await rigOf(t)).store.bucket<number>('plain')
   await bucket.increment('k')
-  await bucket.update('k', value => value! * 10)
-  fits(t, await bucket.get('k'), { siblings: [{ value: 10, contentType: 'application/json' }] })
+  fits(t, await bucket.get('k'), { siblings: [{ value: 1, contentType: 'application/json' }] })
+  for (const text of ['10', '20'])
+    await bucket.putBytes('k', Buffer.from(text), { contentType: 'application/json; counted=0-10' })
+  t.strictSame(
+    (await bucket.get('k'))?.siblings.map(({ value }) => value),
+    [20, 10]
+  )
 })
 
 t.test('count over HTTP: alone and in a batch → the number and its ttl; anything beside it → 400', async t => {

@@ -3,6 +3,7 @@ import { nextModifiedMs, shownDigest, shownRecord, stampIn, shownStampOf } from 
 import { afterCount, type Count } from '../../../model/count.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { bucketOf, lockBucket } from '../../../model/key.ts'
+import { numberType } from '../../../model/versions/counted-versions.ts'
 import { type Sibling, stampOfTouch, stampOfWrite } from '../../../model/versions/siblings.ts'
 import type { TypedValue } from '../../../model/versions/value-coding.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
@@ -95,7 +96,7 @@ function counted(count: Count, before: Sibling | undefined, isLive: boolean, wal
   if (isFault(after)) return unchanged(before, after)
   const { value, expiresMs } = after
   const modifiedMs = stampOfWrite(nextModifiedMs(before, wallMs))
-  const next: Sibling = { vnode: 0, counter: 0, value, contentType: 'application/json', modifiedMs, expiresMs, tombstone: false }
+  const next: Sibling = { vnode: 0, counter: 0, value, contentType: numberType, modifiedMs, expiresMs, tombstone: false }
   return { value: next, isChange: true, refusal: undefined }
 }
 

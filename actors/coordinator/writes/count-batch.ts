@@ -3,7 +3,7 @@ import { assert } from '../../../model/assertion.ts'
 import type { Count } from '../../../model/count.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
-import { countedType } from '../../../model/versions/counted-versions.ts'
+import { numberType } from '../../../model/versions/counted-versions.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
 import type { PutRequest, Written } from '../coordinator-protocol.ts'
 import {
@@ -149,7 +149,7 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
       const { context: seen, value, digest, expiresMs } = result
       const own: Written = { kind: 'written', context: seen, strength, answered, epoch, receipt, value, digest, expiresMs }
       answer(routed.request.replyTo, own, state, context)
-      noteAccepted(routed, countedType, seen, nowMs, state, context)
+      noteAccepted(routed, numberType, seen, nowMs, state, context)
     }
   }
 

@@ -6,7 +6,7 @@ import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
 import { isInternalKey, isProbeKey } from '../../../model/probe-key.ts'
 import { quorumOf, strength, weakerOf } from '../../../model/quorum.ts'
-import { countedType, unmarkedType } from '../../../model/versions/counted-versions.ts'
+import { unmarkedType } from '../../../model/versions/counted-versions.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { plainType, type TypedValue } from '../../../model/versions/value-coding.ts'
@@ -84,7 +84,6 @@ export interface WriteBasis extends WriteContent, ReadBefore, Rereads {
 export const plainBasis: WriteBasis = Object.freeze({})
 export const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
-const countedValue: TypedValue = Object.freeze({ ...noValue, contentType: countedType })
 
 export function factsOf({ request, route }: RoutedWrite, basis: WriteBasis): PutFacts {
   const { sent, unexpired, counting, renews, changed, contested } = basis
@@ -127,13 +126,11 @@ export function writeOf(
   const { compression, resolver, era } = route.properties
   const tombstone = request.kind === 'delete'
   const stored =
-    tombstone || renews !== undefined
+    tombstone || (renews ?? counting) !== undefined
       ? noValue
-      : counting !== undefined
-        ? countedValue
-        : update === undefined
-          ? state.compression.toStore(unmarked(request), compression, context)
-          : updatedValue
+      : update === undefined
+        ? state.compression.toStore(unmarked(request), compression, context)
+        : updatedValue
   return {
     kind: 'write',
     key: request.key,
@@ -226,7 +223,7 @@ export function acceptWrite(
   const renewedType = renews?.versions.findLast(({ tombstone }) => !tombstone)?.contentType
   noteAccepted(
     routed,
-    renewedType === undefined ? unmarkedType(contentType) : plainType(renewedType),
+    renewedType === undefined ? unmarkedType(contentType) : unmarkedType(plainType(renewedType)),
     written,
     nowMs,
     state,

@@ -3,6 +3,7 @@ import type { CausalContext } from '../../../model/causal-context.ts'
 import { afterCount, type Count, type StoredNumber } from '../../../model/count.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
+import { countedTypeAfter } from '../../../model/versions/counted-versions.ts'
 import { contextForClient, merge, type Siblings } from '../../../model/versions/siblings.ts'
 import { digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -17,12 +18,13 @@ type Minted = Extract<VnodeReply, { kind: 'minted' }>
  * @returns a fault if none of them can be applied
  */
 export function mintCounts(message: Write, local: Siblings, context: VnodeContext): Minted | Fault {
-  const { counting, contentType, modifiedMs } = message
+  const { counting, modifiedMs } = message
   assert(counting !== undefined && message.replacesAll === true, 'a count replaces all that the replica holds')
   const { dots } = context.resources
   let record = merge(local, counting.known)
   const shown = shownVersions(record, context.wallMs())
   if (shown.length > 1) return concurrentValuesFault(shown.length)
+  const contentType = countedTypeAfter(shown[0], record.versions, modifiedMs)
   let before: StoredNumber | undefined = shown[0]
   let last: { siblings: Uint8Array; context: CausalContext } | undefined
   const nowMs = context.now()
