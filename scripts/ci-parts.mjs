@@ -91,6 +91,7 @@ const release = {
   'seeds-jobs': freshSeeds('--jobs'),
   'seeds-slow-hosts': freshSeeds('--slow-hosts'),
   'seeds-outages': freshSeeds('--outages'),
+  'seeds-counts': freshSeeds('--with counts --workload consistent --acts none --minutes 0.25'),
   dense: { about: '3,000 fresh dense runs', commands: [`${simulate} --dense --seed ${firstSeed} --runs 3000`] },
   ...inShares('mutants', 3, someMutants),
   'ring-changes-teams': ringChanges('teams'),

@@ -2,6 +2,7 @@
 
 const floor = 'model/deletes/floor.ts'
 const held = 'model/consistent/held.ts'
+const countedVersions = 'model/versions/counted-versions.ts'
 const decision = 'actors/coordinator/votes/decision.ts'
 const floorRound = 'actors/repair/floors/floor-round.ts'
 const lockClaim = 'api/client/locks/lock-claim.ts'
@@ -209,6 +210,29 @@ export const mutants = {
   'repeated-write': {
     kind: 'plain',
     edits: [['actors/coordinator/request-service.ts', '!state.recent.begin(request.replyTo, request.hops)', 'false']]
+  },
+  // A count that is concurrent with a delete continues from the deleted number.
+  'undone-delete': { kind: 'plain-counts', edits: [[countedVersions, ' || versions.some(isDelete)', '']] },
+  // The same for a set.
+  'undone-set': {
+    kind: 'plain-counts',
+    edits: [[countedVersions, 'if (written.length > 0 || ', 'if (']]
+  },
+  // A count at another owner has missed a delete or set, and wins against the counts that have followed that.
+  'missed-reset': {
+    kind: 'plain-counts',
+    edits: [[countedVersions, 'other !== count && hasMissedReset(count, other)', 'false']]
+  },
+  // The counts of one decision all add to the same number.
+  'shared-number': {
+    kind: 'consistent-counts',
+    edits: [
+      [
+        'actors/coordinator/votes/decided-request.ts',
+        'stepOf(request, value, wallMs)',
+        'stepOf(request, request.count ? before : value, wallMs)'
+      ]
+    ]
   },
   // A host goes on serving a group after its lease has ended.
   'ignored-lease': {

@@ -9,6 +9,7 @@ import { ClearCrew } from './clients/clear-crew.ts'
 import { startCrew, treeOf } from './clients/client-crew.ts'
 import { ConsistentCrew } from './clients/consistent-crew.ts'
 import { checkElements } from './clients/elements.ts'
+import { CountAmounts } from './clients/count-amounts.ts'
 import { ExpiryCrew } from './clients/expiry-crew.ts'
 import { FaultInjector, type Loss } from './faults/fault-injector.ts'
 import { FeedCrew } from './clients/feed-crew.ts'
@@ -438,7 +439,8 @@ class Run {
     const known = (): readonly string[] => (datacenters === 1 && own.length === 1 ? this.#names() : own)
     const common = { hosts: () => this.#course?.members ?? known(), threads, untilMs, pauseMs }
     if (this.#scenario.hasTallies === true) this.#tallies.start(this.#cluster.simulation, common, this.#check)
-    if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
+    const amounts = this.#scenario.hasCounts === true ? new CountAmounts(this.#cluster.random.fork('counts')) : undefined
+    if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, { ...common, amounts })
     if (this.#scenario.hasLocks === true) this.#locks.start(common)
     if (this.#scenario.hasSets === true) this.#sets.start(this.#cluster.simulation, { ...common, mayBeStale, check: this.#check })
     if (this.#scenario.hasFeeds === true)

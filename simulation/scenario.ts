@@ -43,6 +43,8 @@ export interface Scenario {
   readonly hasTallies?: boolean
   /** Whether further clients use a consistent bucket; omitted: no. */
   readonly isConsistent?: boolean
+  /** Whether those clients increment numbers; omitted: no. No seed draws this by itself. */
+  readonly hasCounts?: boolean
   /** Whether consumers follow the changes of each workload's bucket; omitted: no. */
   readonly hasFeeds?: boolean
   /** Whether a further client writes values with a time to live; omitted: no. */
@@ -106,7 +108,7 @@ export interface ScenarioOptions {
   readonly pauseMs?: number
 }
 
-export const featureNames = Object.freeze(['feeds', 'locks', 'healing'] as const)
+export const featureNames = Object.freeze(['feeds', 'locks', 'healing', 'counts'] as const)
 export type Feature = (typeof featureNames)[number]
 
 export const courseNames = Object.freeze(['resize', 'team'] as const)
@@ -206,6 +208,7 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
     ...(seed % coldShare === 2 ? { isCold: true } : {}),
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? (heals || seed % consistentShare === 1)) ? { isConsistent: true } : {}),
+    ...(has('counts') ? { isConsistent: true, hasCounts: true } : {}),
     ...(has('feeds') || seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % settingShare === 1 && workloads.length === workloadNames.length ? { hasSets: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),

@@ -6,11 +6,13 @@ import type {
   StoreReply,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Minted } from '../../actors/coordinator/writes/put-terms.ts'
 import { hopsMax } from '../../actors/coordinator/request-route.ts'
 import type { Write } from '../../actors/vnode/vnode-protocol.ts'
 import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
 import { actorOf, type Address, hostOf, type Ref, threadOf } from '../../bus/bus.ts'
 import { heldIn } from '../../model/consistent/held.ts'
+import { amountIn } from '../../model/count.ts'
 import { type Key, keyText } from '../../model/key.ts'
 import { assignmentOf, mutationOf, mutationType } from '../../model/mergeable/mutation.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -60,7 +62,7 @@ export class DeadlineWatch {
   /** Call with each message of the cluster, and with each that a client without actors sends. */
   see(seen: SeenMessage): void {
     const { from, to, atMs, isArrival } = seen
-    const message = seen.message as Request | StoreReply | Write | Vote | { readonly kind: 'minted' }
+    const message = seen.message as Request | StoreReply | Write | Vote | Minted
     switch (message.kind) {
       case 'get':
       case 'put':
@@ -78,7 +80,7 @@ export class DeadlineWatch {
         if (from !== undefined && actorOf(from) === 'coordinator') this.#askedToMint(message, seen)
         return
       case 'minted':
-        return this.#minted(to, atMs)
+        return this.#minted(to, message, atMs)
       case 'vote':
         if (from !== undefined) this.#voted(from, message, atMs)
     }
@@ -122,11 +124,14 @@ export class DeadlineWatch {
     if (untilMs > seen.atMs) this.#check(replyTo.address, key, 'would mint', untilMs, request => leadsTo(request, write))
   }
 
-  #minted(replyTo: Ref, atMs: number): void {
+  #minted(replyTo: Ref, { counted = [] }: Minted, atMs: number): void {
     const id = idOf(replyTo)
     const write = this.#asked.get(id)
     this.#asked.delete(id)
-    if (write !== undefined) this.#check(replyTo.address, write.key, 'mints', atMs, request => leadsTo(request, write))
+    if (write === undefined) return
+    this.#check(replyTo.address, write.key, 'mints', atMs, request => leadsTo(request, write))
+    for (const [at, { by }] of write.counting?.counts.entries() ?? [])
+      if (!('code' in counted[at]!)) this.#check(replyTo.address, write.key, 'counts', atMs, request => amountOf(request) === by)
   }
 
   #voted(coordinator: Address, { key, siblings }: Vote, atMs: number): void {
@@ -143,7 +148,9 @@ export class DeadlineWatch {
     this.#proposed.add(content).add(stamped)
     // Any request may have the owners agree on a tombstone, if the key has no record.
     const fits = (request: Request): boolean =>
-      value.tombstone || (request.kind === 'put' && (request.mode === 'touch' ? mayBeTouch : hasValue(request, value)))
+      value.tombstone ||
+      amountOf(request) !== undefined ||
+      (request.kind === 'put' && (request.mode === 'touch' ? mayBeTouch : hasValue(request, value)))
     this.#check(coordinator, key, 'first proposes', atMs, fits)
   }
 
@@ -163,6 +170,7 @@ export class DeadlineWatch {
 function leadsTo(request: Request, write: Write): boolean {
   if (write.tombstone) return request.kind === (write.clears === undefined ? 'delete' : 'clear-key')
   if (request.kind !== 'put') return false
+  if (write.counting !== undefined) return write.counting.counts.some(({ by }) => by === amountOf(request))
   const mutation = write.update?.mutation
   if (request.mode === 'touch') return write.renews !== undefined || mutation?.steps.length === 0
   if (mutation === undefined) return hasValue(request, write)
@@ -170,6 +178,12 @@ function leadsTo(request: Request, write: Write): boolean {
     mutation,
     (request.contentType === mutationType ? mutationOf : assignmentOf)(request.value, mutation.type)
   )
+}
+
+/** @returns undefined unless the request is a count */
+function amountOf(request: Request): number | undefined {
+  const amount = request.kind === 'put' && request.contentType === mutationType ? amountIn(request.value) : undefined
+  return typeof amount === 'number' ? amount : undefined
 }
 
 function hasValue(request: PutRequest, { value, contentType }: TypedValue): boolean {

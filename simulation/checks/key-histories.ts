@@ -49,7 +49,7 @@ export class KeyHistories {
   }
 }
 
-function operationText({ kind, expected, value, calledMs, returnedMs }: KeyOperation): string {
-  const what = expected === undefined ? `${value}` : `${expected} to ${value}`
+function operationText({ kind, expected, value, by, calledMs, returnedMs }: KeyOperation): string {
+  const what = expected === undefined ? `${by ?? value}` : `${expected} to ${value}`
   return `${kind} ${what} from ${(calledMs / 1000).toFixed(3)} to ${(returnedMs / 1000).toFixed(3)} s`
 }

@@ -6,13 +6,19 @@
  * | `read` | the value is `value` | unchanged |
  * | `write` | always | `value` |
  * | `swap` | the value is `expected` | `value` |
+ * | `add` | always | the number plus `by` |
  * | `touch` | there is a value | unchanged, with another expiry and ETag |
  * | `refused` | the value is not `expected`, or was touched | unchanged |
  */
 export interface KeyOperation {
-  readonly kind: 'read' | 'write' | 'swap' | 'touch' | 'refused'
+  readonly kind: 'read' | 'write' | 'swap' | 'add' | 'touch' | 'refused'
   readonly expected?: string | null
   readonly value: string | null
+  /**
+   * Set for a count, which keeps an expiry that the key has. It is an `add` if its outcome is unknown, and otherwise a `swap`. The
+   * amounts and written values of a key are different powers of two, with the same sign.
+   */
+  readonly by?: number
   readonly calledMs: number
   /** Infinity if the outcome is unknown: the operation may take effect at any later time, or never. */
   readonly returnedMs: number
@@ -80,8 +86,22 @@ export function linearizability(operations: readonly KeyOperation[], pointsMax =
   return { result: 'violated', stuckAt: search.next(furthest).map(index => known[index]!) }
 }
 
-/** An expiry after the last answer explains nothing, and would only keep operations from being interchangeable. */
-function withoutLateExpiries(operations: readonly KeyOperation[]): KeyOperation[] {
+/** Whether a sum of different powers of two includes all those of another. */
+export function includesAmounts(sum: string, part: string): boolean {
+  const [all, some] = [sum, part].map(text => BigInt(Math.abs(Number(text))))
+  return (all! & some!) === some
+}
+
+function hasCounts(operations: readonly KeyOperation[]): boolean {
+  return operations.some(({ by }) => by !== undefined)
+}
+
+/**
+ * An expiry after the last answer would only keep operations from being interchangeable. It explains nothing, unless it keeps a count
+ * from setting an earlier one.
+ */
+function withoutLateExpiries(operations: readonly KeyOperation[]): readonly KeyOperation[] {
+  if (hasCounts(operations)) return operations
   const lastMs = operations.reduce((last, { returnedMs }) => (Number.isFinite(returnedMs) ? Math.max(last, returnedMs) : last), 0)
   return operations.map(({ expires, ...rest }) => (expires === undefined || expires[0] > lastMs ? rest : { ...rest, expires }))
 }
@@ -119,6 +139,8 @@ class Search {
   readonly #unknown: readonly KeyOperation[]
   /** Values that some operation has observed. */
   readonly #observed: ReadonlySet<string | null | undefined>
+  /** Those values, if counts may have added to them. */
+  readonly #sums: readonly string[]
   /** For each value, the known operations that observed it. */
   readonly #observers = new Map<string, number[]>()
 
@@ -126,6 +148,7 @@ class Search {
     this.#known = known
     this.#unknown = unknown
     this.#observed = new Set([...known, ...unknown].map(({ kind, expected, value }) => (kind === 'read' ? value : expected)))
+    this.#sums = hasCounts([...known, ...unknown]) ? [...this.#observed].filter(value => typeof value === 'string') : []
     for (const [index, { kind, expected, value }] of known.entries()) {
       const observed = kind === 'read' ? value : kind === 'swap' ? expected : undefined
       if (typeof observed === 'string') this.#observers.set(observed, [...(this.#observers.get(observed) ?? []), index])
@@ -166,13 +189,14 @@ class Search {
       if (operation.calledMs > untilMs) break
       if (point.unknown.includes(index) || !mayCome(operation)) continue
       const after = contentAfter(operation, content)
+      const isObserved = this.#observed.has(after.value) || this.#isInSum(after.value)
       // The operation matters only if its value was observed or may expire, or makes one of the next operations possible.
       const isUseful =
-        this.#observed.has(after.value) ||
-        after.expires !== undefined ||
+        isObserved ||
+        (after.expires !== undefined && after.expires !== content.expires) ||
         next.some(each => takesEffect(this.#known[each]!, after) && !takesEffect(this.#known[each]!, content))
       // Operations that leave the same behind are interchangeable, so only the first is tried.
-      const result = `${operation.kind} ${operation.expected} ${after.value === null || this.#observed.has(after.value) ? after.value : ''} ${after.expires?.join()}`
+      const result = `${operation.kind} ${operation.expected} ${after.value === null || isObserved ? after.value : ''} ${after.expires?.join()}`
       if (!isUseful || tried.has(result)) continue
       tried.add(result)
       points.push({ ...point, unknown: withNumber(point.unknown, index), content: after })
@@ -181,6 +205,10 @@ class Search {
       points.push({ ...point, content: absent })
     for (const index of next.toReversed()) if (mayCome(this.#known[index]!)) points.push(this.#done(point, index))
     return points
+  }
+
+  #isInSum(value: string | null): boolean {
+    return value !== null && this.#sums.some(sum => includesAmounts(sum, value))
   }
 
   #observersLeft({ content: { value }, base, beyond }: Point): readonly number[] {
@@ -197,13 +225,14 @@ class Search {
 }
 
 function isChange({ kind }: KeyOperation): boolean {
-  return kind === 'write' || kind === 'swap' || kind === 'touch'
+  return kind === 'write' || kind === 'swap' || kind === 'add' || kind === 'touch'
 }
 
 function takesEffect({ kind, expected, value, calledMs }: KeyOperation, content: Content): boolean {
   if (kind === 'write') return true
   // The value has to expire first.
   if (content.expires !== undefined && calledMs > content.expires[1]) return false
+  if (kind === 'add') return true
   if (kind === 'read') return value === content.value
   if (kind === 'touch') return content.value !== null
   return kind === 'swap' ? expected === content.value : expected !== content.value || (content.isTouched && expected !== null)
@@ -211,6 +240,8 @@ function takesEffect({ kind, expected, value, calledMs }: KeyOperation, content:
 
 function contentAfter(operation: KeyOperation, content: Content): Content {
   if (!isChange(operation)) return content
+  if (operation.by !== undefined)
+    return { value: `${Number(content.value) + operation.by}`, expires: content.expires ?? operation.expires, isTouched: false }
   const isTouched = operation.kind === 'touch'
   const value = isTouched ? content.value : operation.value
   return value === null ? absent : { value, expires: operation.expires, isTouched }

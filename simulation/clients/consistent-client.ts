@@ -12,6 +12,7 @@ import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { valuesOf } from '../checks/final-reader.ts'
 import type { KeyHistories } from '../checks/key-histories.ts'
 import type { KeyOperation } from '../checks/linearizability.ts'
+import { type CountAmounts, countFields, withResult } from './count-amounts.ts'
 import { plainPut } from './plain-put.ts'
 import { conditionCodes } from './workload.ts'
 
@@ -30,12 +31,14 @@ export interface ConsistentArguments {
    * about which owner is first. Default: a fifth.
    */
   readonly rivalShare?: number
+  /** Set if the values are numbers, and counts take the place of some puts. */
+  readonly amounts?: CountAmounts | undefined
 }
 
 type ClientMessage = StoreReply | { readonly kind: 'next' } | { readonly kind: 'give-up'; readonly request: number }
 
 /** An operation whose outcome is not yet known. */
-type Attempt = Pick<KeyOperation, 'kind' | 'expected' | 'value' | 'calledMs'> & { readonly key: Key }
+type Attempt = Pick<KeyOperation, 'kind' | 'expected' | 'value' | 'by' | 'calledMs'> & { readonly key: Key }
 
 interface ClientState {
   readonly args: ConsistentArguments
@@ -51,6 +54,8 @@ type ClientContext = Context<ClientMessage, undefined>
 const requestMs = 1_000
 const giveUpMs = 1_200
 const keysAtOnce = 2
+/** With `amounts`, the share of the writes that are counts instead. Deletes on a condition stay, since they are takes. */
+const countShare = 0.8
 const rivalShareDefault = 0.2
 /** A request that has been forwarded this many times is decided by the host that receives it. */
 const rivalHops = 2
@@ -95,14 +100,20 @@ function ask(state: ClientState, context: ClientContext): void {
   const set = Math.floor(state.operations++ / operationsPerKeySet)
   const key = keyOfText(args.bucket, `k${set * keysAtOnce + Math.floor(context.random() * keysAtOnce)}`)
   const replyTo = context.replyRef<StoreReply>(state.operations)
-  const value = `${args.name}:${state.operations}`
   const calledMs = args.histories.nowMs
   const known = seen.get(key)
-  const dice = context.random()
+  const { amounts } = args
+  const drawn = context.random()
+  // A key that has used up its amounts is only read.
+  const dice = amounts?.hasMore(key) === false ? 0 : drawn
+  const value = amounts === undefined ? `${args.name}:${state.operations}` : `${dice < 0.4 ? 0 : amounts.next(key)}`
   const hops = context.random() < (args.rivalShare ?? rivalShareDefault) ? rivalHops : 0
   let message: GetRequest | PutRequest | DeleteRequest = { kind: 'get', key, options: {}, hops, replyTo }
   let attempt: Attempt = { kind: 'read', value: null, calledMs, key }
-  if (dice >= 0.4 && dice < 0.6) {
+  if (amounts !== undefined && dice >= 0.4 && dice < 0.8 && context.random() < countShare) {
+    message = { ...plainPut({ key, value: Buffer.from(value), replyTo }), ...countFields(Number(value)) }
+    attempt = { kind: 'add', value: null, by: Number(value), calledMs, key }
+  } else if (dice >= 0.4 && dice < 0.6) {
     message = plainPut({ key, value: Buffer.from(value), replyTo })
     attempt = { kind: 'write', value, calledMs, key }
   } else if (dice >= 0.6 && dice < 0.7) {
@@ -131,6 +142,7 @@ function ask(state: ClientState, context: ClientContext): void {
 }
 
 function answered(state: ClientState, attempt: Attempt, reply: StoreReply, context: ClientContext): void {
+  if (reply.kind === 'written' && attempt.by !== undefined) state.attempt = withResult(attempt, reply.value!)
   if (reply.kind !== 'got') return finish(state, 'done', context)
   const [value = null] = valuesOf(reply.siblings)
   state.seen.set(attempt.key, { value, etag: value === null ? '' : digestOf(reply.siblings).toString(16) })

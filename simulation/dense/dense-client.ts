@@ -17,9 +17,11 @@ type ClientContext = Context<ClientMessage, undefined>
 
 interface ClientState {
   readonly args: DenseClientArguments
-  /** Number of the call in flight, or of the last one. */
+  /** Number of the last call. */
   calls: number
-  open: { readonly call: DenseCall; readonly giveUp: TimerId } | undefined
+  /** The calls in flight, by number. They were made together. */
+  readonly open: Map<number, DenseCall>
+  giveUp: TimerId
 }
 
 /** How long a client waits for a reply after its request's deadline. */
@@ -31,17 +33,17 @@ export const denseClient: Behaviour<ClientState, ClientMessage, DenseClientArgum
 
   start(args, context) {
     context.after(args.pauseMs * context.random(), { kind: 'next' })
-    return { args, calls: 0, open: undefined }
+    return { args, calls: 0, open: new Map(), giveUp: 0 }
   },
 
   receive(state, message, context) {
     if (message.kind === 'next') begin(state, context)
-    else if (message.kind === 'give-up') end(state, undefined, context)
-    else if (context.correlation === state.calls) end(state, message, context)
+    else if (message.kind === 'give-up') for (const number of [...state.open.keys()]) end(state, number, undefined, context)
+    else end(state, context.correlation, message, context)
   },
 
   undelivered(state, _reason, context) {
-    if (context.correlation === state.calls) end(state, undefined, context)
+    end(state, context.correlation, undefined, context)
   }
 }
 
@@ -54,17 +56,21 @@ function begin(state: ClientState, context: ClientContext): void {
   const thread = threadAddressOf(hosts[Math.floor(context.random() * hosts.length)]!, 'data-0')
   // A request that has been forwarded this often is decided where it arrives, as when hosts disagree on who is reachable.
   const hops = context.random() < rivalShare ? hopsMax : 0
-  const request = call.request(context.replyRef<StoreReply>(++state.calls))
-  context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), { ...request, hops }, requestMs)
-  state.open = { call, giveUp: context.after(patienceMs, { kind: 'give-up' }) }
+  for (const each of [call, ...(call.others ?? [])]) {
+    const request = each.request(context.replyRef<StoreReply>(++state.calls))
+    context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), { ...request, hops }, requestMs)
+    state.open.set(state.calls, each)
+  }
+  state.giveUp = context.after(patienceMs, { kind: 'give-up' })
 }
 
-function end(state: ClientState, reply: StoreReply | undefined, context: ClientContext): void {
-  const { open } = state
-  if (open === undefined) return
-  state.open = undefined
-  context.cancel(open.giveUp)
-  open.call.ended(reply)
+function end(state: ClientState, number: number, reply: StoreReply | undefined, context: ClientContext): void {
+  const call = state.open.get(number)
+  if (call === undefined) return
+  state.open.delete(number)
+  call.ended(reply)
+  if (state.open.size > 0) return
+  context.cancel(state.giveUp)
   pause(state, context)
 }
 

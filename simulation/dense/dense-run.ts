@@ -16,11 +16,13 @@ import { owedOnDisk } from '../checks/owed-check.ts'
 import { disagreements } from '../checks/replica-check.ts'
 import type { Violation } from '../checks/violation.ts'
 import { treeOf } from '../clients/client-crew.ts'
+import { CountAmounts } from '../clients/count-amounts.ts'
 import { type Machine, SimulatedCluster, type StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import { FaultInjector, nobody } from '../faults/fault-injector.ts'
 import type { PlannedFault } from '../faults/fault-plan.ts'
 import { NeverRests } from '../simulation.ts'
+import { CountedKeys } from './counted-keys.ts'
 import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
 import { DenseFeed } from './dense-feed.ts'
 import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario } from './dense-scenario.ts'
@@ -45,7 +47,9 @@ const subjects: Readonly<Record<DenseKind, (world: DenseWorld) => DenseSubject>>
   consistent: world => new VotedKeys(world),
   plain: world => new PlainKeys(world, 'siblings'),
   'last-write-wins': world => new PlainKeys(world, 'last-write-wins'),
-  mergeable: world => new MergeableKeys(world)
+  mergeable: world => new MergeableKeys(world),
+  'consistent-counts': world => new VotedKeys(world, new CountAmounts(world.dice)),
+  'plain-counts': world => new CountedKeys(world)
 }
 
 /** One run, on a thread of the job pool. */
@@ -118,7 +122,7 @@ class DenseRun implements DenseWorld {
       this.cluster.machine(host).disk.onWritten = changes => {
         for (const { key } of changes) this.#noteUndone(host, key)
       }
-    this.cluster.clock.hasWholeWallMs = scenario.kind !== 'consistent'
+    this.cluster.clock.hasWholeWallMs = scenario.bucketKind !== 'consistent'
     this.dice = this.cluster.random.fork('subject')
     this.#killDice = this.cluster.random.fork('purge kills')
     this.#injector = new FaultInjector(this.cluster, text => this.say?.(`==== ${text}`))
@@ -164,7 +168,7 @@ class DenseRun implements DenseWorld {
 
   /** Clients are spread over the datacenters, unless one of them decides all keys. */
   datacenterOf(client: string): string {
-    return `dc${this.scenario.kind === 'consistent' ? 1 : 1 + (Number(client.slice(1)) % this.scenario.datacenters)}`
+    return `dc${this.scenario.bucketKind === 'consistent' ? 1 : 1 + (Number(client.slice(1)) % this.scenario.datacenters)}`
   }
 
   isRolledBack(key: Key, machine?: Machine, byMs = Number.POSITIVE_INFINITY): boolean {
@@ -303,7 +307,7 @@ class DenseRun implements DenseWorld {
     const key = keyOfText(this.bucket, `k${place}-${Math.floor(sinceMs / keyMs + place / keys)}`)
     this.#keys.add(key)
     const call = this.#subject.call(client, key)
-    if (call !== undefined) this.#calls++
+    if (call !== undefined) this.#calls += 1 + (call.others?.length ?? 0)
     return call
   }
 

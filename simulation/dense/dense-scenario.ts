@@ -4,9 +4,17 @@ import type { PlannedFault } from '../faults/fault-plan.ts'
 import { drawHoldUps, lockerName } from './hold-ups.ts'
 import { drawLateRules, type LateRule } from './late-messages.ts'
 
-/** The kinds of bucket that dense runs try. */
-export const denseKinds = Object.freeze(['consistent', 'plain', 'last-write-wins', 'mergeable'] as const)
-export type DenseKind = (typeof denseKinds)[number]
+/** The kinds of dense run, each with its kind of bucket. New calls get a kind of their own, so that the seeds of the others stay as they are. */
+const bucketKinds = Object.freeze({
+  consistent: 'consistent',
+  plain: 'plain',
+  'last-write-wins': 'last-write-wins',
+  mergeable: 'mergeable',
+  'consistent-counts': 'consistent',
+  'plain-counts': 'plain'
+} as const)
+export type DenseKind = keyof typeof bucketKinds
+export const denseKinds = Object.freeze(Object.keys(bucketKinds) as DenseKind[])
 
 /** The clusters, each with its share of the runs. Three owners of one partition give the most coincidences for their CPU. */
 const shapes = {
@@ -35,6 +43,7 @@ export function* denseSeedsOf(kinds: readonly DenseKind[], from: number, to: num
 
 /** A short run in which requests, background work and faults all fall on a few keys. Times count from the start of the load. */
 export interface DenseScenario extends DenseSeed {
+  readonly bucketKind: (typeof bucketKinds)[DenseKind]
   readonly shape: Shape
   /** In each datacenter. */
   readonly hosts: number
@@ -89,7 +98,8 @@ export function oneOf<T>(dice: Random, choices: readonly T[]): T {
 export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario {
   const random = new SeededRandom(seed).fork(`dense/${kind}`)
   const dice = random.fork('sizes')
-  const isVoted = kind === 'consistent'
+  const bucketKind = bucketKinds[kind]
+  const isVoted = bucketKind === 'consistent'
   const shape = oneOf(
     dice,
     (Object.keys(shapes) as Shape[]).flatMap(name => Array<Shape>(isVoted ? shapes[name].share : unvotedShares[name]).fill(name))
@@ -104,7 +114,7 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   // Only the stamps of this kind decide what stays.
   const hasWrongClocks = kind === 'last-write-wins' && hosts > 1 && random.fork('has wrong clocks').next() < 0.4
   const scenario: DenseScenario = {
-    ...{ seed, kind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
+    ...{ seed, kind, bucketKind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
     partitions: oneOf(dice, hasQuickProbes && !isVoted ? [4] : partitions),
     periods: drawPeriods(random.fork('periods'), isVoted, hasStandIns),
@@ -146,14 +156,14 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
 /** Requests that are held up on their way. Only encoded messages wait for credit, and have their age worked out from frames. */
 function drawLateRequests(dice: Random, scenario: DenseScenario, hosts: readonly string[]): Partial<DenseScenario> {
   const encodes = dice.next() < 0.7
-  const hasLocks = scenario.kind === 'consistent' && dice.next() < 0.6
+  const hasLocks = scenario.bucketKind === 'consistent' && dice.next() < 0.6
   const clients = [...Array.from({ length: scenario.clients }, (_, at) => `c${at + 1}`), ...(hasLocks ? [lockerName] : [])]
   return {
     encodes,
     hasLocks,
     creditBytesMax: encodes ? oneOf(dice, [undefined, 512, 2_048]) : undefined,
     // Many more unknown outcomes would allow too many orders to check that a history is linearizable.
-    patienceMs: scenario.kind === 'consistent' ? undefined : oneOf(dice, [undefined, scenario.requestMs / 4]),
+    patienceMs: scenario.bucketKind === 'consistent' ? undefined : oneOf(dice, [undefined, scenario.requestMs / 4]),
     faults: [...scenario.faults, ...drawHoldUps(dice, hosts, clients, scenario)]
   }
 }

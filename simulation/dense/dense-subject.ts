@@ -33,6 +33,8 @@ export interface DenseCall {
   request(replyTo: Ref<StoreReply>): StoreRequest
   /** @param reply undefined if none has come in time */
   ended(reply: StoreReply | undefined): void
+  /** Further calls, which are sent to the same host at the same moment. */
+  readonly others?: readonly DenseCall[]
 }
 
 /** What a dense run tries on one kind of bucket, and what it checks there. */

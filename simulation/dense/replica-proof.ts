@@ -137,7 +137,7 @@ export class ReplicaProof {
     )
     const first = dropped.filter(({ heirs, latest }) => heirs === undefined && !latest.tombstone)
     // A sibling goes without a new version only if it has expired.
-    const isErasure = fresh.length === 0 ? this.#world.scenario.kind === 'plain' : fresh.every(isErased)
+    const isErasure = fresh.length === 0 ? this.#world.scenario.bucketKind === 'plain' : fresh.every(isErased)
     if (isErasure) this.#checkErasure(key, before, first)
     else for (const { latest } of first) this.#onReplaced(key, latest, after)
     for (const tracked of dropped) {

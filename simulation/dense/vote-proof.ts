@@ -26,6 +26,7 @@ interface Proposal {
   readonly ballot: Ballot
   /** null for a delete. */
   readonly value: string | null
+  readonly expiresMs: number
   readonly sentMs: number
   readonly voters: Set<string>
   isChosen: boolean
@@ -59,7 +60,7 @@ export class VoteProof {
   readonly #floors = new Map<string, Floor>()
   /** The versions that a floor had covered before they reached an owner, as `owner vnode counter`. */
   readonly #obsolete = new Set<string>()
-  /** The values that a purged record had seen, each with that record's round. */
+  /** The values that a purged record had seen, as `key value`, each with that record's round. */
   readonly #purgedValues = new Map<string, number>()
 
   constructor(world: DenseWorld) {
@@ -139,7 +140,10 @@ export class VoteProof {
     const { value, expiresMs } = decodeSiblings(siblings).versions[0]!
     const text = Buffer.from(value).toString()
     for (const [key, proposals] of this.#proposals)
-      if (proposals.some(each => each.value === text) && proposals.every(({ sentMs }) => sentMs < expiresMs))
+      if (
+        proposals.some(each => each.value === text && each.expiresMs === expiresMs) &&
+        proposals.every(({ sentMs }) => sentMs < expiresMs)
+      )
         this.#report(key, `a get finds the value ${text} expired, although no host has asked for a vote since`)
   }
 
@@ -160,7 +164,10 @@ export class VoteProof {
     const { context } = decodeSiblings(record)
     for (const { ballot, value } of this.#proposals.get(key) ?? [])
       if (value !== null && covers(context, ballot.vnode, ballot.counter))
-        this.#purgedValues.set(value, Math.max(this.#purgedValues.get(value) ?? 0, counterOf(context.vector, roundsId)))
+        this.#purgedValues.set(
+          `${key} ${value}`,
+          Math.max(this.#purgedValues.get(`${key} ${value}`) ?? 0, counterOf(context.vector, roundsId))
+        )
     const unseen = passed.find(({ vnode, counter }) => !covers(context, vnode, counter))
     if (unseen !== undefined)
       this.#report(key, `${owner} purges ${recordText(record)}, which has not seen a version of round ${unseen.round}`)
@@ -185,9 +192,16 @@ export class VoteProof {
     if (version === undefined || isIntent(version) || proposals.some(each => compareBallots(each.ballot, ballot) === 0)) return
     const value = version.tombstone ? null : Buffer.from(version.value).toString()
     // No owner can tell any more whether it had taken effect, so its request must not be run again.
-    if (value !== null && ballot.round > (this.#purgedValues.get(value) ?? ballot.round))
+    if (value !== null && ballot.round > (this.#purgedValues.get(`${request.key} ${value}`) ?? ballot.round))
       this.#report(request.key, `the value ${value} is proposed again after its purge`)
-    proposals.push({ ballot, value, sentMs: this.#world.cluster.clock.wallMs(), voters: new Set(), isChosen: false })
+    proposals.push({
+      ballot,
+      value,
+      expiresMs: version.expiresMs,
+      sentMs: this.#world.cluster.clock.wallMs(),
+      voters: new Set(),
+      isChosen: false
+    })
     this.#proposals.set(
       request.key,
       proposals.sort((a, b) => compareBallots(a.ballot, b.ballot))

@@ -13,6 +13,7 @@ import type { Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
 import { KeyHistories } from '../checks/key-histories.ts'
 import type { KeyOperation } from '../checks/linearizability.ts'
+import { type CountAmounts, countFields, withResult } from '../clients/count-amounts.ts'
 import { plainPut } from '../clients/plain-put.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
@@ -21,7 +22,12 @@ import type { DenseCall, DenseSubject, DenseWorld } from './dense-subject.ts'
 import { VoteProof } from './vote-proof.ts'
 
 const callNames = ['get', 'put', 'create', 'swap', 'delete', 'delete-if', 'touch', 'stale-swap'] as const
-type CallName = (typeof callNames)[number]
+/** A take is a get, which the client follows with `delete-if`. */
+const countingNames = ['get', 'count', 'take', 'put', 'swap', 'delete', 'touch'] as const
+type CallName = (typeof callNames | typeof countingNames)[number]
+
+/** The calls of a counting run that need an amount. */
+const valueNames: readonly CallName[] = ['count', 'put', 'swap']
 
 /** A value that a client has read or written. */
 interface Known {
@@ -30,7 +36,7 @@ interface Known {
 }
 
 /** A call as the history will have it if it succeeds. */
-type Attempt = Pick<KeyOperation, 'kind' | 'expected' | 'value'> & { readonly ttlMs?: number }
+type Attempt = Pick<KeyOperation, 'kind' | 'expected' | 'value' | 'by'> & { readonly ttlMs?: number }
 
 /** Longer than any run. */
 const lastingMs = 3_600_000
@@ -48,30 +54,47 @@ export class VotedKeys implements DenseSubject {
   readonly #ttlsMs: readonly number[]
   /** By client and key. */
   readonly #known = new Map<string, Known>()
+  /** The clients and keys whose next call is the delete of a take. */
+  readonly #taking = new Set<string>()
+  readonly #amounts: CountAmounts | undefined
   #values = 0
 
-  constructor(world: DenseWorld) {
+  /** @param amounts set if the keys are counted and taken */
+  constructor(world: DenseWorld, amounts?: CountAmounts) {
     const { dice, cluster } = world
     this.#world = world
     this.#histories = new KeyHistories(() => cluster.clock.now())
     this.#proof = new VoteProof(world)
-    const weighted = callNames.flatMap(name => Array<CallName>(oneOf(dice, [0, 0, 1, 3])).fill(name))
+    this.#amounts = amounts
+    const names: readonly CallName[] = amounts === undefined ? callNames : countingNames
+    const weighted = names.flatMap(name => Array<CallName>(oneOf(dice, [0, 0, 1, 3])).fill(name))
     const briefMs = oneOf(dice, [15, 40, 100])
     this.#ttlsMs = oneOf(dice, [[0], [0], [0], [0, briefMs], [briefMs, briefMs, lastingMs]])
     // Keys have to end in some way, or nothing would be purged.
     const ending: readonly CallName[] = this.#ttlsMs.length === 1 ? ['delete', 'delete'] : ['get', 'get', 'touch']
-    this.#mix = ['get', oneOf(dice, ['put', 'create'] as const), ...ending, ...weighted]
+    const adding =
+      amounts === undefined ? [oneOf(dice, ['put', 'create'] as const)] : (['count', 'count', 'count', 'take'] as const)
+    this.#mix = ['get', ...adding, ...ending, ...weighted]
   }
 
-  call(client: string, key: Key): DenseCall {
-    const { dice, cluster, say } = this.#world
+  call(client: string, key: Key): DenseCall | undefined {
+    const name = this.#taking.delete(`${client} ${key}`) ? 'delete-if' : oneOf(this.#world.dice, this.#mix)
+    if (valueNames.includes(name) && this.#amounts?.hasMore(key) === false) return undefined
+    const call = (): DenseCall => this.#call(client, key, name)
+    return name === 'count' ? this.#amounts!.burst(key, call) : call()
+  }
+
+  #call(client: string, key: Key, name: CallName): DenseCall {
+    const { cluster, say } = this.#world
     const place = `${client} ${key}`
-    const [request, attempt] = this.#draw(oneOf(dice, this.#mix), key, this.#known.get(place))
+    const [request, attempt] = this.#draw(name, key, this.#known.get(place))
     const calledMs = cluster.clock.now()
     return {
       request,
       ended: reply => {
-        const done = reply?.kind === 'got' ? { ...attempt, value: valueAt(reply, cluster.clock.wallMs()) } : attempt
+        const counted = name === 'count' && reply?.kind === 'written' ? withResult(attempt, reply.value!) : attempt
+        const done = reply?.kind === 'got' ? { ...attempt, value: valueAt(reply, cluster.clock.wallMs()) } : counted
+        if (name === 'take' && done.value !== null) this.#taking.add(place)
         const etag = done.value === null ? undefined : etagIn(reply)
         if (etag !== undefined) this.#known.set(place, { value: done.value!, etag })
         const operation = operationOf(done, reply, calledMs, cluster.clock.now())
@@ -83,7 +106,7 @@ export class VotedKeys implements DenseSubject {
   }
 
   #draw(name: CallName, key: Key, known: Known | undefined): [DenseCall['request'], Attempt] {
-    const value = `${++this.#values}`
+    const value = `${this.#amounts !== undefined && valueNames.includes(name) ? this.#amounts.next(key) : ++this.#values}`
     const drawnMs = oneOf(this.#world.dice, this.#ttlsMs)
     const ttlMs = name === 'touch' ? drawnMs || lastingMs : drawnMs
     if (ttlMs > 0 && ttlMs < lastingMs) this.#world.expiresIn(ttlMs)
@@ -106,12 +129,13 @@ export class VotedKeys implements DenseSubject {
         replyTo
       })
     const written = { value, ttlMs }
+    if (name === 'count') return [put(countFields(Number(value))), { kind: 'add', value: null, by: Number(value), ttlMs }]
     if (name === 'put') return [put({}), { kind: 'write', ...written }]
     if (name === 'create') return [put({ mode: 'create' }), { kind: 'swap', expected: null, ...written }]
     if (name === 'touch') return [put({ mode: 'touch', value: noBytes }), { kind: 'touch', value: null, ttlMs }]
     if (name === 'stale-swap') return [put({ ifMatch: 'abc' }), { kind: 'swap', expected: 'never written', ...written }]
     if (name === 'delete') return [remove(''), { kind: 'write', value: null }]
-    if (name === 'get' || known === undefined)
+    if (name === 'get' || name === 'take' || known === undefined)
       return [replyTo => ({ kind: 'get', key, options: {}, hops: 0, replyTo }), { kind: 'read', value: null }]
     if (name === 'swap') return [put({ ifMatch: known.etag }), { kind: 'swap', expected: known.value, ...written }]
     return [remove(known.etag), { kind: 'swap', expected: known.value, value: null }]

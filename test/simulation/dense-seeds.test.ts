@@ -6,10 +6,13 @@ import t from 'tap'
 import { VotedExpiries } from '../../actors/coordinator/votes/decision-queue.ts'
 import { type RareBranch, rareBranches } from '../../model/rare-branches.ts'
 import { runDenseSeed } from '../../simulation/dense/dense-run.ts'
-import { denseKinds, denseSeedsOf } from '../../simulation/dense/dense-scenario.ts'
+import { denseSeedsOf } from '../../simulation/dense/dense-scenario.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 
-const sample = [...denseSeedsOf(denseKinds, 1, 80)]
+const sample = [
+  ...denseSeedsOf(['consistent', 'plain', 'last-write-wins', 'mergeable'], 1, 80),
+  ...denseSeedsOf(['consistent-counts', 'plain-counts'], 1, 20)
+]
 /** Only some seeds in a thousand reach these, so they are left to the search before a release. */
 const rarest: readonly RareBranch[] = [
   'a floor refuses a part of a record',

@@ -28,10 +28,33 @@ const refused = (expected: string | null, calledMs: number, returnedMs: number):
 })
 
 const touch = (calledMs: number, returnedMs: number): KeyOperation => ({ kind: 'touch', value: null, calledMs, returnedMs })
+const count = (by: number, result: number, calledMs: number, returnedMs: number): KeyOperation => ({
+  ...swap(result === by ? null : `${result - by}`, `${result}`, calledMs, returnedMs),
+  by
+})
+const lostCount = (by: number, calledMs: number): KeyOperation => ({
+  kind: 'add',
+  value: null,
+  by,
+  calledMs,
+  returnedMs: unknown
+})
+const window: KeyOperation = { ...count(1, 1, 0, 1), expires: [10, 11] }
 const brief: KeyOperation = { ...write('a', 0, 1), expires: [10, 11] }
 
 const cases: readonly (readonly [string, readonly KeyOperation[], 'linearizable' | 'violated'])[] = [
   ['nothing happened', [], 'linearizable'],
+  ['two counts add to the same number', [count(1, 1, 0, 1), count(2, 3, 2, 5), count(4, 5, 3, 6)], 'violated'],
+  ['an acknowledged count is lost', [count(1, 1, 0, 1), count(2, 3, 2, 3), read('1', 4, 5)], 'violated'],
+  [
+    'two counts of unknown outcome show later',
+    [write('1', 0, unknown), lostCount(2, 0), lostCount(4, 0), count(8, 15, 5, 6)],
+    'linearizable'
+  ],
+  ['one shows twice', [lostCount(1, 0), read('1', 1, 2), write(null, 3, 4), count(2, 3, 5, 6)], 'violated'],
+  ['a count keeps the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, count(4, 4, 12, 13)], 'linearizable'],
+  ['it extends the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, read('3', 12, 13)], 'violated'],
+  ['two callers take one value', [write('a', 0, 1), swap('a', null, 2, 5), swap('a', null, 3, 6)], 'violated'],
   ['a value expires in time', [brief, read('a', 8, 9), read(null, 10, 12), swap(null, 'b', 13, 14)], 'linearizable'],
   ['it expires early', [brief, read(null, 8, 9)], 'violated'],
   ['it outlives its expiry', [brief, read('a', 12, 13)], 'violated'],
