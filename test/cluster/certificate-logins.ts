@@ -4,6 +4,7 @@ import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { Host } from '../../deploy/host.ts'
+import { unsteadyFront } from '../bus/unsteady-front.ts'
 import { issueAll } from '../deploy/certificate-files.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { askTls, type Secured } from './secured-rig.ts'
@@ -42,6 +43,14 @@ export async function certificateLogins(t: Test, { host, secured, admin }: Place
 
   const options = { servers: host.nats, connectTimeoutMs: timeoutMs, timeoutMs }
   await rejectsWith(t, connect({ ...options, tls: others }), { code: 'unauthorized', message: /there is no user nobody/ })
+  const silent = await unsteadyFront(
+    t,
+    1,
+    Array(8).fill(() => {})
+  )
+  // Waiting for the silent address would take half of the time for connecting, which is longer than the signal allows.
+  const besideSilent = { servers: [silent, host.nats], connectTimeoutMs: 600_000, signal: AbortSignal.timeout(timeoutMs) }
+  await (await connect({ ...besideSilent, tls: own })).close()
   const store = await connect({ ...options, tls: own })
   t.teardown(() => store.close())
   const mine = store.bucket<number>('mine')
