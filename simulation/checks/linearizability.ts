@@ -207,8 +207,9 @@ class Search {
     return points
   }
 
+  /** Whether counts may lead from this value to one that was observed. They also add to a key without a value. */
   #isInSum(value: string | null): boolean {
-    return value !== null && this.#sums.some(sum => includesAmounts(sum, value))
+    return this.#sums.some(sum => includesAmounts(sum, value ?? '0'))
   }
 
   #observersLeft({ content: { value }, base, beyond }: Point): readonly number[] {

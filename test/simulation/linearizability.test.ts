@@ -51,6 +51,11 @@ const cases: readonly (readonly [string, readonly KeyOperation[], 'linearizable'
     [write('1', 0, unknown), lostCount(2, 0), lostCount(4, 0), count(8, 15, 5, 6)],
     'linearizable'
   ],
+  [
+    'a delete of unknown outcome precedes one',
+    [write('1', 0, 1), write(null, 2, unknown), lostCount(2, 2), read('2', 5, 6)],
+    'linearizable'
+  ],
   ['one shows twice', [lostCount(1, 0), read('1', 1, 2), write(null, 3, 4), count(2, 3, 5, 6)], 'violated'],
   ['a count keeps the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, count(4, 4, 12, 13)], 'linearizable'],
   ['it extends the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, read('3', 12, 13)], 'violated'],
