@@ -31,7 +31,8 @@ export class BrokenRequests {
 
   answer(error: NodeJS.ErrnoException, socket: Socket): void {
     if (error.code === 'ECONNRESET' || socket.destroyed || this.#late.has(socket)) return
-    if (!socket.writable) socket.destroy()
+    // Without a handshake, no reply can be sent, and `end` would wait for one forever.
+    if (!socket.writable || error.code === 'ERR_TLS_HANDSHAKE_TIMEOUT') socket.destroy()
     else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') this.#giveUp(socket)
     else if (error.code === 'HPE_HEADER_OVERFLOW') this.#endWith(socket, 431, headersTooLarge)
     else this.#endWith(socket, 400, invalid)
