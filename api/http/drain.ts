@@ -82,7 +82,7 @@ export class HttpDrain {
   }
 
   #watchHandshakes(server: TlsServer): void {
-    // Only their addresses publicly relate a TLS socket to its TCP socket.
+    // Node has no public link from a TLS socket to its TCP socket, but both have the same addresses.
     const byAddresses = new Map<string, Socket>()
     server.on('connection', (socket: Socket) => {
       const addresses = addressesOf(socket)
