@@ -5,6 +5,7 @@ import { fastify, type FastifyInstance, type FastifyReply } from 'fastify'
 import helmet from 'helmet'
 import { type Audit, noAudit } from '../../model/audit/audit.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
+import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
 import { type Metrics, silentMetrics, durationBounds, type Histogram, metricSeriesMax } from '../../runtime/metrics/metrics.ts'
@@ -30,7 +31,6 @@ import type { Step, HttpReply, HttpRequest } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
 import { limitClients } from './limited-clients.ts'
 import { noteActs, noteRefusal } from './noted-acts.ts'
-import { refuseApplications } from './operations-port.ts'
 import { PlainRequests } from './plain-requests.ts'
 import { sendFault } from './problem.ts'
 import { rawRoutes } from './raw-routes.ts'
@@ -252,6 +252,19 @@ async function addSteps(
     return true
   }
   return { headers, admit, checkTime: refuseLateRequests(app, door, options.silences), answered }
+}
+
+/** Routes that the port for operations refuses. The console needs none of them. It does read and write single keys. */
+const applicationRoute = /^\/api\/v1\/(?:store|buckets\/:bucket\/(?:batch|jobs|changes)$)/
+const otherPort = fault('not_found', 'this port is for operations: send the requests of applications to http.port')
+
+/** Keeps applications off the port for operations. Call it after credentials are checked. @param port 0: there is none */
+function refuseApplications(app: FastifyInstance, port: number): void {
+  if (port === 0) return
+  app.addHook('onRequest', (request, reply, done) => {
+    const isMisplaced = request.raw.socket.localPort === port && applicationRoute.test(request.routeOptions.url ?? '')
+    return isMisplaced ? sendFault(reply, otherPort) : done()
+  })
 }
 
 function serverOptionsOf(settings: HttpSettings, forBrowsers: Readonly<Record<string, string>>) {

@@ -28,7 +28,7 @@ export interface TrialTerms {
   readonly keys: number | undefined
   readonly warmUpSeconds: number
   readonly capacitySeconds: number
-  /** A cluster has recovered once it serves its load for so many seconds in a row. */
+  /** A cluster has recovered once it has served its load for this number of consecutive seconds. */
   readonly recoveredSeconds: number
 }
 

@@ -7,6 +7,8 @@ const slowdownMax = 1.5
 const stuckFactor = 4
 /** Busy hosts answer something within this time. */
 const silentMs = 500
+/** Growth of the limit per period of silence. Higher: requests pass a stopped host sooner. Lower: a short stall admits fewer. */
+const silentGrowth = 4
 /** Weight of one request in the running averages. */
 const weight = 1 / 128
 /** Higher: other requests wait longer behind large values. Lower: a burst of large values takes more round trips at first. */
@@ -21,6 +23,15 @@ export function placesOf(bytes: number): number {
  * How many requests a door lets into the cluster at once: as many as are answered in one period. More would only wait at the
  * owners, after work was spent on them. The limit follows the answers, so it falls whichever host or disk is the one that is full.
  * Requests that are slow even with few in flight, such as those for a distant datacenter, get a longer period.
+ *
+ * This is Little's law: requests in flight = throughput × time in flight. At the end of each period, the limit is set to the
+ * measured throughput times the period, so that a request takes about one period:
+ *
+ *     period = max(intakePeriodMs, slowdownMax × the usual time with few requests in flight)
+ *     limit  = max(intakeRequestsMin, answers / elapsed time × period)
+ *
+ * If the limit is reached and requests take less than a period, each place is used more than once in it, so the limit grows. If
+ * they take longer, it shrinks.
  * @see Little, A Proof for the Queuing Formula L = λW (1961); Cardwell et al., BBR (ACM Queue, 2016)
  */
 export class IntakeLimit {
@@ -39,12 +50,14 @@ export class IntakeLimit {
 
   /**
    * The limit that applies now. If nothing at all is answered, the requests in flight wait for a host that has stopped, and those
-   * behind them may not need it.
+   * behind them may not need it. No answer updates the limit then. So after `silentMs` it grows exponentially, by `silentGrowth`
+   * in each `intakePeriodMs`, until a request gets through to a host that answers. That answer ends the growth, and the measured
+   * limit applies again. Silence counts only while a request waits, so an idle door does not raise its limit.
    * @param waitingSinceMs when the oldest waiting request arrived
    */
   limitAt(nowMs: number, waitingSinceMs: number): number {
     const overMs = nowMs - Math.max(this.#answeredMs, waitingSinceMs) - silentMs
-    return overMs <= 0 ? this.limit : this.limit * 4 ** (overMs / intakePeriodMs)
+    return overMs <= 0 ? this.limit : this.limit * silentGrowth ** (overMs / intakePeriodMs)
   }
 
   /** @param ahead number of requests that were in flight when this one began @param places see `placesOf` */

@@ -17,6 +17,11 @@ export const hintsStart = hintsBegin as Key
 /** … and before this one. */
 export const hintsEnd = '\0i' as Key
 
+/** Whether a stored key is that of a hint. */
+export function isHintKey(stored: Key): boolean {
+  return stored > hintsStart && stored < hintsEnd
+}
+
 /** All hints for `target` sort after this key. */
 export function hintsStartOf(target: number): Key {
   return `${hintsBegin}${target.toString(16).padStart(targetDigits, '0')}` as Key

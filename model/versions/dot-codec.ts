@@ -119,6 +119,7 @@ export function dotsLength(dots: readonly number[]): number {
 }
 
 /**
+ * The loop repeats that of `dotsLength`, which says why. Change both together.
  * @param dots flat, ascending by vnode, then counter
  * @returns the offset after the last byte written
  */

@@ -55,7 +55,10 @@ export class FeedLedger {
   }
 }
 
-/** What the consumers of a group have handled. Two hosts may serve it at once, so the order says nothing. */
+/**
+ * What the consumers of a group have handled. It checks only that some consumer has handled each key's final state, at any time.
+ * After a gap, a delete may be missing. The order of changes is checked by the runs in `simulation/consumers`.
+ */
 export class GroupLedger {
   readonly #handled = new Map<Key, Set<string>>()
   readonly #records = new Map<Key, Uint8Array[]>()

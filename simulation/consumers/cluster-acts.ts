@@ -111,7 +111,7 @@ export class ClusterActs {
   async partition(): Promise<void> {
     this.#split(pick(this.#world.hosts, this.#dice))
     await this.#world.pause(1_000 + this.#dice.next() * 11_000)
-    this.#mend()
+    this.#healNetwork()
     await this.settle()
   }
 
@@ -134,7 +134,7 @@ export class ClusterActs {
     if (mishap === 'kill') this.#crash([host], false)
     if (!world.running.includes(host)) await this.#start([host])
     await world.pause(this.#dice.next() ** 2 * longFaultMsMax)
-    this.#mend()
+    this.#healNetwork()
     await this.settle()
   }
 
@@ -146,7 +146,7 @@ export class ClusterActs {
     await settle(world, this.#operator, alone)
     this.#doubtLoneWrites(alone)
     this.#crash([alone], true)
-    this.#mend()
+    this.#healNetwork()
     await this.settle(alone)
   }
 
@@ -186,7 +186,7 @@ export class ClusterActs {
     this.#world.cluster.network.partition(sides)
   }
 
-  #mend(): void {
+  #healNetwork(): void {
     this.#begin('the network is whole')
     this.#world.cluster.network.heal()
   }

@@ -112,7 +112,7 @@ function drawShortFaults(seed: number): ConsumerScenario {
     // Healing waits for a person if it would lose the only replica.
     events: drawEvents(hosts, n === 1 ? ['heal'] : [], dice)
   }
-  // Writes have to go on while a host is away.
+  // Writes have to continue while a host is down.
   if (hosts >= 3 && n > 1 && dice.next() < overflowChance)
     return { ...scenario, limits: { backlog: overflowBacklog }, events: ['overflow', ...scenario.events.slice(0, -1)] }
   // Few clusters allow `replace-all`, so it keeps its place.

@@ -24,7 +24,7 @@ export async function whilePaused(world: ConsumerWorld, how: 'away' | 'stalled',
   world.phase = how
   await world.pause(1_000)
   await act()
-  world.say('consumers go on')
+  world.say('consumers continue')
   world.phase = 'usual'
 }
 
@@ -65,7 +65,7 @@ export async function rush(world: ConsumerWorld, writer: Writer): Promise<void> 
 }
 
 /**
- * Runs an act that begins while changes wait, and that writes their keys once more. A host that goes on delivering its backlog
+ * Runs an act that begins while changes wait, and that writes their keys once more. A host that continues to deliver its backlog
  * then overwrites newer work, and no later write hides that.
  */
 export async function withBacklog(

@@ -2,7 +2,7 @@ import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordina
 import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
-import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
+import { isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import type { Siblings } from '../../model/versions/siblings.ts'
 import type { Random } from '../../runtime/random.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
@@ -68,5 +68,5 @@ export function recordOn({ disk }: Machine, key: Key, partitions: number): Uint8
 
 /** The key itself, or the one that a hint is for. */
 export function usersKeyOf(stored: Key): Key {
-  return stored > hintsStart && stored < hintsEnd ? keyOfHint(stored) : stored
+  return isHintKey(stored) ? keyOfHint(stored) : stored
 }

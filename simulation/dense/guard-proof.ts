@@ -3,7 +3,7 @@ import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'
 import { actorOf } from '../../bus/bus.ts'
 import { type Key, keyText, systemKeysEnd } from '../../model/key.ts'
-import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
+import { isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { covers, type Dot } from '../../model/versions/version-vector.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
@@ -45,7 +45,7 @@ export class GuardProof {
   /** Sees each write of any store, hints included. */
   wrote({ machine, partition, key, before, record }: StoreWrite): void {
     const atMs = this.#world.cluster.clock.now()
-    const isHint = key > hintsStart && key < hintsEnd
+    const isHint = isHintKey(key)
     if (isHint && record === undefined) this.#hints.delete(`${machine.name} ${key}`)
     else if (isHint && before === undefined) this.#hints.set(`${machine.name} ${key}`, { machine, partition, key, sinceMs: atMs })
     if (record === undefined || (!isHint && key <= systemKeysEnd)) return

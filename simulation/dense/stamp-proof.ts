@@ -2,7 +2,7 @@ import { restampsMax } from '../../actors/coordinator/writes/put-rules.ts'
 import { covers } from '../../model/causal-context.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf, type Key, keyText } from '../../model/key.ts'
-import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
+import { isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import { fineStepMs, isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
@@ -67,7 +67,7 @@ export class StampProof {
 
   /** Sees the hints. */
   noted({ key, record }: StoreWrite): void {
-    if (record !== undefined && key > hintsStart && key < hintsEnd && bucketOf(keyOfHint(key)) === this.#world.bucket)
+    if (record !== undefined && isHintKey(key) && bucketOf(keyOfHint(key)) === this.#world.bucket)
       this.#checkSeen(keyOfHint(key), newest(decodeSiblings(record))!)
   }
 

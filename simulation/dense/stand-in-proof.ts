@@ -2,7 +2,7 @@ import type { Write } from '../../actors/vnode/vnode-protocol.ts'
 import { hostOf } from '../../bus/bus.ts'
 import { type CausalContext, covers } from '../../model/causal-context.ts'
 import { type Key, keyText } from '../../model/key.ts'
-import { hintKeyOf, hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
+import { hintKeyOf, isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import { contextOfBytes, decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Dot, epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
@@ -41,7 +41,7 @@ export class StandInProof {
 
   /** Sees each write of any store, hints included. */
   wrote({ machine, partition, key: hintKey, record }: StoreWrite): void {
-    if (hintKey <= hintsStart || hintKey >= hintsEnd) return
+    if (!isHintKey(hintKey)) return
     const key = keyOfHint(hintKey)
     const { minted, hints, given } = this.#standInAt(machine.name, key)
     if (record === undefined) return void hints.delete(hintKey)

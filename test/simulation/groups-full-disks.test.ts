@@ -1,12 +1,14 @@
 // test: slow
 import t from 'tap'
-import { feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import type { Got, PutReply, Refused } from '../../actors/coordinator/coordinator-protocol.ts'
+import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import type { GroupsListed } from '../../actors/feed/groups/group-protocol.ts'
 import { coordinatorAddressOf, ownersOf } from '../../actors/ring/ring-view.ts'
 import { type Address, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { groupBucket, keyInPartition } from '../../model/key.ts'
 import { contextForClient } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import type { Behaviour } from '../../runtime/actor.ts'
 import { treeOf } from '../../simulation/clients/client-crew.ts'
 import { fits } from '../patterns.ts'
 import { noticedMs, SmallDisks } from './small-disks-rig.ts'
@@ -18,19 +20,19 @@ function rigOf(hosts: number) {
   const rig = new SmallDisks(Array.from({ length: hosts }, () => diskKilobytes))
   const { cluster } = rig
   let count = 0
-  const ask = (to: Address, request: Message): any => {
-    const replies: unknown[] = []
-    const behaviour = {
+  const ask = <Reply>(to: Address, request: Message): Reply => {
+    const replies: Reply[] = []
+    const behaviour: Behaviour<void, Message> = {
       kind: 'asker',
-      start: (_: unknown, context: any) => context.send(refTo(to), { ...request, replyTo: context.replyRef(1) }, 20_000),
-      receive: (_: unknown, message: unknown) => void replies.push(message)
+      start: (_, context) => context.send(refTo<Message>(to), { ...request, replyTo: context.replyRef(1) }, 20_000),
+      receive: (_, message) => void replies.push(message as Reply)
     }
     cluster.simulation.host(`asker-${++count}`).thread('client', { tree: treeOf(behaviour, undefined) })
     cluster.simulation.runUntil(() => replies.length > 0, 20_000, 10)
-    return replies[0]
+    return replies[0]!
   }
-  const askFeeds = (host: string, request: Message & Record<string, unknown>) =>
-    ask(feedServerOf(threadAddressOf(host, 'data-0')), request)
+  const askFeeds = <Reply>(host: string, request: Message & Record<string, unknown>) =>
+    ask<Reply>(feedServerOf(threadAddressOf(host, 'data-0')), request)
   /** Joins the group, confirms what it gets for some time, and leaves. @returns the keys, sorted */
   const consume = (host: string, ms: number, leaves = true): string[] => {
     const share = { group: 'g', member: `m${++count}`, seen: 0 }
@@ -38,13 +40,13 @@ function rigOf(hosts: number) {
     let since = ''
     const pull = (more = {}) => {
       const request = { kind: 'pull-changes', bucket: 'b', prefix: '', since, waitMs: 1_000, share: { ...share, ...more } }
-      const pulled = askFeeds(host, request)
+      const pulled = askFeeds<ChangesPulled | Refused>(host, request)
       if (pulled.kind !== 'changes-pulled') throw new Error(JSON.stringify(pulled))
       return pulled
     }
     for (const untilMs = cluster.clock.now() + ms; cluster.clock.now() < untilMs; ) {
       const pulled = pull()
-      ;[since, share.seen] = [pulled.position, pulled.number]
+      ;[since, share.seen] = [pulled.position, pulled.number!]
       for (const { key } of pulled.changes) keys.add(key.slice(2))
     }
     if (leaves) pull({ leavesAfter: wholeReply })
@@ -61,14 +63,14 @@ function rigOf(hosts: number) {
     const key = keyInPartition(`${groupBucket}\0${name}.`, 0, view.partitions)
     const terms = { key, options: { level: 'quorum', sloppy: false }, hops: 0, timeoutMs: 2_000 }
     const to = coordinatorAddressOf(owner, 0)
-    const context = contextForClient(decodeSiblingsOrEmpty(ask(to, { kind: 'get', ...terms }).siblings))
+    const context = contextForClient(decodeSiblingsOrEmpty(ask<Got>(to, { kind: 'get', ...terms }).siblings))
     const put = { value: Buffer.alloc(bytes, 'x'), contentType: '', context, mode: 'put', ifMatch: '', ttlSeconds: 0 }
-    const reply = ask(to, { kind: 'put', ...put, ...terms })
+    const reply = ask<PutReply>(to, { kind: 'put', ...put, ...terms })
     // Hosts measure their disks once a second.
     rig.site.wait(1_000)
-    return reply.fault?.code ?? reply.kind
+    return 'fault' in reply ? reply.fault.code : reply.kind
   }
-  const groups = (host: string): GroupsListed['groups'] => askFeeds(host, { kind: 'list-groups' }).groups
+  const groups = (host: string) => askFeeds<GroupsListed>(host, { kind: 'list-groups' }).groups
   return { rig, cluster, consume, leaveFree, store, groups }
 }
 

@@ -1,6 +1,6 @@
 import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
-import { hintsEnd, hintsStart } from '../../model/repair/hint.ts'
+import { isHintKey } from '../../model/repair/hint.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { live } from '../../model/versions/siblings.ts'
@@ -64,7 +64,7 @@ export class HintsCluster {
     const { disk } = this.cluster.machine(name)
     let hints = 0
     for (const partition of disk.partitions()) {
-      for (const stored of disk.pairs(partition)?.keys() ?? []) if (stored > hintsStart && stored < hintsEnd) hints++
+      for (const stored of disk.pairs(partition)?.keys() ?? []) if (isHintKey(stored)) hints++
     }
     return hints
   }

@@ -2,8 +2,9 @@
 import t from 'tap'
 import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import { ownersOf } from '../../actors/ring/ring-view.ts'
-import { refTo, threadAddressOf } from '../../bus/bus.ts'
+import { type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { remedyOf } from '../../ops/findings/health-table.ts'
+import type { Behaviour } from '../../runtime/actor.ts'
 import { treeOf } from '../../simulation/clients/client-crew.ts'
 import type { SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits, rejectsWith } from '../patterns.ts'
@@ -19,10 +20,11 @@ async function rigOf(hosts: number, options: Partial<SimulationOptions> = {}) {
   const owners = ownersOf(view, 0, view.replicas).map(host => host.name)
   const others = view.hosts.flatMap(host => (owners.includes(host.name) ? [] : host.name))
   const addGroup = (host = 'h1'): void => {
-    const to = refTo(feedServerOf(threadAddressOf(host, 'data-0')))
-    const behaviour = {
+    const to = refTo<Message>(feedServerOf(threadAddressOf(host, 'data-0')))
+    const request = { kind: 'restore-group', ...name }
+    const behaviour: Behaviour<void, Message> = {
       kind: 'asker',
-      start: (_: unknown, context: any) => context.send(to, { kind: 'restore-group', ...name, replyTo: context.replyRef(1) }),
+      start: (_, context) => context.send(to, { ...request, replyTo: context.replyRef(1) }),
       receive() {}
     }
     cluster.simulation.host(`asker-${host}`).thread('client', { tree: treeOf(behaviour, undefined) })

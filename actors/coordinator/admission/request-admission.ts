@@ -35,9 +35,9 @@ interface Load {
 }
 
 /**
- * Decides which requests a coordinator accepts. Its mailbox has one queue both for new requests and for the replies that complete
- * earlier ones. If requests wait too long there, the excess is refused, see `Admission`. Replies from replicas are always
- * handled; work for the replicas waits in their own mailboxes.
+ * Decides which requests a coordinator accepts. New requests wait in the data queue of its mailbox. If they wait too long there,
+ * the excess is refused, see `Admission`. Replies from replicas have a queue of their own, which is served first, and are not
+ * checked here. Work for the replicas waits in their own mailboxes.
  */
 export class RequestAdmission {
   readonly #wait = new QueueWait(marksMax)

@@ -2,7 +2,7 @@ import { addressOf, refTo } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { type FloorAnswer, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
-import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
+import { isHintKey, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings, keptBy, mergeBy } from '../../../model/versions/siblings.ts'
@@ -121,7 +121,7 @@ function* stepsOfRepair(
   task: Attempt,
   context: RepairerContext
 ): Steps {
-  const isHint = key > hintsStart && key < hintsEnd
+  const isHint = isHintKey(key)
   const about = isHint ? keyOfHint(key) : key
   const properties = propertiesOf(table, bucketOf(about), defaultsIn(view.replicas, context.resources.settings.defaults))
   const owners = ownersOf(view, partition, properties.n)

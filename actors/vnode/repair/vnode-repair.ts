@@ -1,6 +1,6 @@
 import { refTo, addressOf, type Ref } from '../../../bus/bus.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { hintsEnd, hintsStart, keyOfHint } from '../../../model/repair/hint.ts'
+import { isHintKey, keyOfHint } from '../../../model/repair/hint.ts'
 import { type Key, keyBytesOf, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings } from '../../../model/versions/siblings.ts'
@@ -158,7 +158,7 @@ export class VnodeRepair {
   #write(key: Key, siblings: Uint8Array, replyTo: Ref<RepairReply | Settlement>, context: VnodeContext): void {
     const { store } = context.resources
     const sound = readIfSound(context.resources.store, this.#partition, key)
-    const isHint = key > hintsStart && key < hintsEnd
+    const isHint = isHintKey(key)
     const countedIn = (counter: Counter): Completion =>
       new SettledWrites(this.#partition, context, why => {
         if (why === undefined) this.#settled(key, counter, context)

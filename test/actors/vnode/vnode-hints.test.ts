@@ -1,5 +1,5 @@
 import t from 'tap'
-import { hintKeyOf, hintsEnd, hintsStart } from '../../../model/repair/hint.ts'
+import { hintKeyOf, isHintKey } from '../../../model/repair/hint.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import fc from '../../properties.ts'
 import { CoordinatorRig, key, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
@@ -8,7 +8,7 @@ const targets = ['h2', 'h3']
 
 function hintsOnDisk(rig: CoordinatorRig): number {
   let hints = 0
-  for (const stored of rig.disk.pairs(0)?.keys() ?? []) if (stored > hintsStart && stored < hintsEnd) hints++
+  for (const stored of rig.disk.pairs(0)?.keys() ?? []) if (isHintKey(stored)) hints++
   return hints
 }
 

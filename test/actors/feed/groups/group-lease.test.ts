@@ -59,7 +59,7 @@ t.test('group lease: the host freezes during a read → that read gives no lease
   t.equal(lease.state, 'paused')
 })
 
-t.test('group lease: a member joins during a write → it needs the next write and a read; others go on', async t => {
+t.test('group lease: a member joins during a write → it needs the next write and a read; others continue', async t => {
   const { lease, read, write } = serving()
   write(() => lease.suspend('new', 'write'))
   read()
