@@ -203,6 +203,7 @@ function resourcesOf(
     joins: host.join.length > 0 || host.gatewayJoin.length > 0,
     foundsDatacenter: host.join.length === 0,
     asksFirst: host.newcomers === 'wait',
+    replaces: host.replaces === '' ? undefined : host.replaces,
     healAfterMs: host.healAfterMs,
     healToTwo: host.healToTwo,
     diskHighWater: host.storageHighWater,

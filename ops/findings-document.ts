@@ -28,6 +28,8 @@ const meanings: Readonly<Record<Code, string>> = {
   datacenter_behind: 'a datacenter lacks writes that are over 30 s old',
   clock_apart: 'a wall clock is over 500 ms off',
   host_moving: 'a host joins or leaves',
+  host_replacing: 'a successor [replaces](recovery.md#replace-a-host) a dead host, or is waiting to do so',
+  successor_refused: 'a successor [will not replace](recovery.md#if-the-successor-does-not-begin) the host that it names',
   join_blocked: 'a host cannot join while another is down',
   no_cluster: 'the doctor cannot reach the cluster, or is refused',
   not_checked: 'hosts, jobs or groups could not be checked',
@@ -119,6 +121,8 @@ const members: Readonly<Record<HealthCode, string>> = {
   datacenter_behind: '`dc`, `from`, `seconds`, `keys`',
   clock_apart: '`offset_ms`',
   host_moving: '`phase`: `joining` or `leaving`',
+  host_replacing: '`replaces`, `progress`',
+  successor_refused: '`replaces`, `progress`',
   join_blocked: ''
 }
 

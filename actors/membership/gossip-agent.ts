@@ -52,6 +52,7 @@ import {
   spreadSoon,
   isDirect
 } from './gossip-state.ts'
+import { observeSuccession, successionRound, successorAtStart } from './gossip-succession.ts'
 import { sendRows, setTable, spread, syncWith, takeRows, takeSync, tellTable } from './gossip-sync.ts'
 import { forgetReturns, publish, shapeAfterRestart } from './gossip-view.ts'
 import type { ReachedMember } from './reach-protocol.ts'
@@ -93,6 +94,7 @@ export const gossipAgent: Behaviour<GossipState, AgentMessage, undefined, System
     )
     observeClock(state, context)
     observeHealing(state, context)
+    observeSuccession(state, context)
     beginRun(state, known, context)
     round(state, context)
     publish(state, context)
@@ -192,6 +194,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     absences: new Map(),
     isClockApart: false,
     healing: healingAtStart(isMember ? known.outage : undefined, context),
+    successor: successorAtStart(known?.succession, context),
     room: { askedMs: Number.NEGATIVE_INFINITY, isMeasured: false, isEstimated: false },
     figures: figuresOf(context)
   }
@@ -421,6 +424,7 @@ function round(state: GossipState, context: GossipContext): void {
     reportSlowNetwork(state, context)
     measureDisk(state, context)
     healingRound(state, context)
+    successionRound(state, context)
     drain(state, context)
     sayFarewell(state, context)
     forgetReturns(state, context)

@@ -58,8 +58,8 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
 /** Logs why this host waits. It can tell that only once it knows the members. */
 function explainWaiting(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
-  // One that lacks room has said so.
-  if (self.isWaiting !== true || self.healing?.disk?.hold !== undefined) return
+  // One that lacks room has said so, and so does a successor.
+  if (self.isWaiting !== true || self.healing?.disk?.hold !== undefined || state.successor.succession !== undefined) return
   const misplacement = doubtfulZoneOf(self, state.members.members)
   if (!isFirst(state, `waiting ${misplacement?.kind}`)) return
   if (misplacement === undefined)
@@ -218,7 +218,11 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   if (context.resources.run !== undefined) state.run.stage = 'asking'
   const { seat: _, ...rest } = withState(self, 'joining')
   const { ticket, weight = self.weight, place, waits } = message
-  const came = { ...(place === undefined ? {} : { place }), ...(waits === true ? { isWaiting: true } : {}) }
+  // A successor must not join in a place of its own. The welcome has a weight if this host gets its former place back.
+  const { succession } = state.successor
+  const isSuccessor = succession !== undefined && message.weight === undefined
+  if (isSuccessor && waits !== true) state.successor.succession = { ...succession, mayJoin: true }
+  const came = { ...(place === undefined ? {} : { place }), ...(waits === true || isSuccessor ? { isWaiting: true } : {}) }
   const joining: Member = {
     ...rest,
     ...came,

@@ -43,10 +43,15 @@ export function observeHealing({ healing }: GossipState, { metrics }: GossipCont
   )
 }
 
+/** How much of the time since the last round this host has observed. */
+export function countableMs(sinceMs: number, context: GossipContext): number {
+  return Math.min(context.now() - sinceMs, roundPeriodsMax * context.resources.gossip.periodMs)
+}
+
 /** Called in each round. */
 export function healingRound(state: GossipState, context: GossipContext): void {
   const { healing } = state
-  const passedMs = Math.min(context.now() - healing.countedMs, roundPeriodsMax * context.resources.gossip.periodMs)
+  const passedMs = countableMs(healing.countedMs, context)
   healing.countedMs = context.now()
   if (!state.isSettled || isGone(selfOf(state, context).state)) return
   announceSetting(state, context)

@@ -10,7 +10,7 @@ import { leavesTwo } from '../../model/moves/ring-of-two.ts'
 import { diskOf, outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
-import { expelledRow } from '../../model/moves/step/transitions.ts'
+import { expelledRow, isSucceeding } from '../../model/moves/step/transitions.ts'
 import { hasVotes } from '../ring/bucket-table.ts'
 import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
@@ -69,7 +69,7 @@ function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefine
   // Deletes free nothing while a host is down.
   const [change, remedy] =
     subject.state === 'down'
-      ? ['removal', `Start a host with --newcomers wait, and run carillon replace ${name} NEW and carillon commit`]
+      ? ['removal', `Start a new host with --replaces ${name}`]
       : ['leave', 'Add a host first, or delete keys']
   const override = 'or enlarge the disks. To begin all the same, add --ignore-room'
   return whyNoRoom(outlookOf([turn], members, state.cluster), `the ${change} of ${name}`, `${remedy}; ${override}`)
@@ -122,7 +122,7 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
   const responsible = responsibleHostFor(members, self, subject)
   if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
   if (order === 'give-up' && responsible === self) {
-    if (deathIn(self, subject.uid)?.order === 'heal')
+    if (deathIn(self, subject.uid)?.order === 'heal' && !isSucceeding(self))
       return refuse(replyTo, fault('bad_request', `${name} is taken out by healing: run carillon abort to cancel that`), context)
     takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   } else if (order === 'begin') {
@@ -254,12 +254,7 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   }
   const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined
   if (acceptsLoss || (few === undefined && loss === undefined)) return undefined
-  const reasons = [
-    few === undefined
-      ? []
-      : `${few.detail} (start it with --newcomers wait, then run carillon replace ${name} NEW and carillon commit)`,
-    loss ?? []
-  ]
+  const reasons = [few === undefined ? [] : `${few.detail} (start it with --replaces ${name})`, loss ?? []]
   const detail = `${reasons.flat().join('. ')}. To go on without it anyway, make sure that it stays off, and run carillon remove ${name} --accept-loss`
   return few === undefined ? fault('bad_request', detail) : { ...few, detail }
 }
@@ -298,6 +293,13 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
   return late.length > 0 || state.drain.hints === 0
     ? late
     : [`${state.drain.hints} hints on ${member.name} are not delivered yet`]
+}
+
+/** What keeps a host's change from making progress: another change, or hosts that are down. */
+export function obstaclesTo(state: GossipState, subject: Member): readonly string[] {
+  if (movingIn(state)?.subject !== subject) return waitsOfTurn(state)
+  const missed = missedIn(ringRowsOf(state)).filter(({ standing }) => standing === 'up' || standing === 'leaving')
+  return missed.map(member => waitFor(state, member, ''))
 }
 
 function lackOfData(member: Member): string {

@@ -6,7 +6,7 @@ import { isDoubted, isGone, type Member } from '../../model/membership/membershi
 import { planIn, progressOf, turnsIn, turnsLeft } from '../../model/moves/plan.ts'
 import { changeOf, isOpen, type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change.ts'
-import type { Plan, StagedChange } from '../../model/moves/staged-plan.ts'
+import { isSameChange, type Plan, type StagedChange } from '../../model/moves/staged-plan.ts'
 import { whyNotLeave } from '../../model/moves/readiness.ts'
 import { outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { without } from '../../model/moves/step/transitions.ts'
@@ -166,7 +166,11 @@ function stage(
   wanted: WantedChange,
   context: GossipContext
 ): Fault | undefined {
+  const change = changeOf(ringRowsOf(state), wanted)
+  // A caller that has had no reply sends its request again.
+  const isRepeated = (staged: StagedChange): boolean => !('code' in change) && isSameChange(staged, change)
   if (plan?.isCommitted === true) {
+    if (plan.by === undefined && plan.changes.some(isRepeated)) return undefined
     const whose = plan.by === undefined ? 'a plan' : plan.by === 'healing' ? 'a plan that heals' : `a plan by the ${plan.by}`
     const detail = `${whose} is in progress, kept by ${self.name}: wait for it to complete (carillon commit --wait), or abort it`
     return fault('bad_request', detail)
@@ -176,11 +180,11 @@ function stage(
       'bad_request',
       `${self.name} is ${self.standing} and cannot keep a plan: send the request to a host that is up; if none is, carillon doctor names the way back`
     )
-  const change = changeOf(ringRowsOf(state), wanted)
   if ('code' in change) return change
   for (const subject of needlessSelvesOf(state, change))
     takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
-  const changes = [...(plan?.changes ?? []).filter(staged => isOpen(ringRowsOf(state), staged)), change]
+  const open = (plan?.changes ?? []).filter(staged => isOpen(ringRowsOf(state), staged))
+  const changes = open.some(isRepeated) ? open.map(staged => (isRepeated(staged) ? change : staged)) : [...open, change]
   const why = whyNotPlanned(changes, settingOf(state))
   if (why !== undefined) return why
   const id = plan?.id ?? ticketOf(ringRowsOf(state))

@@ -4,7 +4,8 @@ import type { ClockOffset } from '../../model/membership/clock-offset.ts'
 import type { HostRun, RunHistory } from '../../model/membership/host-run.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
-import type { HostState, Member } from '../../model/membership/membership.ts'
+import type { HostState, Member, SuccessionNotice } from '../../model/membership/membership.ts'
+import type { Succession } from '../../model/moves/succession.ts'
 import type { Outage } from '../../model/moves/ring-of-two.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
 import type { StagedChange, WantedChange } from '../../model/moves/staged-plan.ts'
@@ -39,6 +40,8 @@ export interface SeenMember extends Member {
   readonly isRemoving: boolean
   /** Whether this host has heard that it stops cleanly, and has not seen it start since. */
   readonly isStopping?: boolean
+  /** As in its row. A host knows its own even while rows cannot have it. */
+  readonly succession?: SuccessionNotice | undefined
 }
 
 /** The state that survives a restart of the host. */
@@ -52,6 +55,8 @@ export interface ClusterState {
   readonly runs?: readonly (readonly [uid: number, run: HostRun])[]
   /** Releases up to 0.9.0 ignore it, and save none. */
   readonly outage?: Outage | undefined
+  /** Only with the setting `replaces`. Releases up to 0.9.0 ignore it. */
+  readonly succession?: Succession | undefined
 }
 
 /**

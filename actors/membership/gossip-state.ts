@@ -6,12 +6,13 @@ import type { Fault } from '../../model/fault.ts'
 import type { HostRun } from '../../model/membership/host-run.ts'
 import { limits } from '../../model/limits.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/membership/member-list.ts'
-import { isGone, type Member, withState } from '../../model/membership/membership.ts'
+import { isGone, type Member, type SuccessionNotice, withState } from '../../model/membership/membership.ts'
 import type { NetworkHealth } from '../../model/membership/network-health.ts'
 import type { ProbeOrder } from '../../model/membership/probe-order.ts'
 import type { Outage } from '../../model/moves/ring-of-two.ts'
 import type { Plan } from '../../model/moves/staged-plan.ts'
 import type { OwnState } from '../../model/moves/step/draft.ts'
+import type { Succession } from '../../model/moves/succession.ts'
 import type { Suspicion, LocalHealth } from '../../model/membership/suspicion.ts'
 import { wireOfAll } from '../../model/wire-version.ts'
 import type { TimerId } from '../../runtime/actor.ts'
@@ -180,6 +181,7 @@ export interface GossipState {
   /** Whether this host's wall clock was too far from the others at the last check. */
   isClockApart: boolean
   readonly healing: HealingCount
+  readonly successor: SuccessorWatch
   readonly room: RoomWatch
   readonly figures: GossipFigures
 }
@@ -196,6 +198,20 @@ export interface HealingCount {
   isOutageSaved: boolean
   /** As of the last round. */
   status?: HealingStatus | undefined
+}
+
+/** See `gossip-succession.ts`. */
+export interface SuccessorWatch {
+  /** Undefined without the setting `replaces`. */
+  succession: Succession | undefined
+  /** When the last round was counted. */
+  countedMs: number
+  /** For how long this newcomer has known the members since it started. */
+  watchedMs: number
+  /** For how long the host to replace has been the only one that is down. */
+  downMs: number
+  /** As of the last round. */
+  notice: SuccessionNotice | undefined
 }
 
 /** See `gossip-room.ts`. */
@@ -323,7 +339,17 @@ export function commit(state: GossipState): void {
 }
 
 function stateToSave(
-  { uid: own, members, table, own: { promised }, run, farewells, present, healing: { outage } }: GossipState,
+  {
+    uid: own,
+    members,
+    table,
+    own: { promised },
+    run,
+    farewells,
+    present,
+    healing: { outage },
+    successor: { succession }
+  }: GossipState,
   cluster: ClusterShape
 ): ClusterState {
   const runs = [...run.known].filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
@@ -331,7 +357,14 @@ function stateToSave(
   const isUnannounced = ({ uid, state, standing }: Member): boolean =>
     uid === own && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0
   const rows = members.members.map(member => (isUnannounced(member) ? withState(member, 'leaving') : member))
-  const state = { cluster, members: rows, table, ...(runs.length === 0 ? {} : { runs }), ...(outage && { outage }) }
+  const state = {
+    cluster,
+    members: rows,
+    table,
+    ...(runs.length === 0 ? {} : { runs }),
+    ...(outage && { outage }),
+    ...(succession && { succession })
+  }
   return promised === undefined ? state : { ...state, promised }
 }
 

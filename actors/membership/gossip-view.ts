@@ -81,7 +81,8 @@ function seenMembers(state: GossipState, context: GossipContext): SeenMember[] {
     const absence = state.absences.get(member.uid)
     const isStopping = absence?.isPlanned === true && absence.incarnation === member.incarnation
     const seenState = seenStateOf(member, isReplaced)
-    return { ...member, seenState, isBack, isDirect: isDirect(heard), isReplaced, isRemoving, isStopping }
+    const succession = isSelf ? state.successor.notice : member.healing?.succession
+    return { ...member, seenState, isBack, isDirect: isDirect(heard), isReplaced, isRemoving, isStopping, succession }
   })
 }
 

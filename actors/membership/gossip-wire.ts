@@ -13,7 +13,9 @@ import {
   type Member,
   saysMore,
   sizeFigures,
-  standings
+  standings,
+  type SuccessionNotice,
+  successionStages
 } from '../../model/membership/membership.ts'
 import { planOfText, planText } from '../../model/moves/staged-plan.ts'
 import type { Beat, Gist, Gossip, RowDigest, SwimMessage } from './gossip-protocol.ts'
@@ -34,6 +36,7 @@ const hasSize = 4
 const hasHold = 8
 const hasToTwo = 16
 const hasWriteQuorum = 32
+const hasSuccession = 64
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -194,14 +197,20 @@ function readDeath(reader: Reader): Death {
   return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
 }
 
-function writeHealing({ afterMs, postponement, disk, toTwo, writeQuorum }: HealingTerms, writer: Writer): void {
+function writeHealing({ afterMs, postponement, disk, toTwo, writeQuorum, succession }: HealingTerms, writer: Writer): void {
   const sizeFlags = disk?.size === undefined ? 0 : hasSize | (disk.hold === undefined ? 0 : hasHold)
   const diskFlags = disk === undefined ? 0 : hasDisk | sizeFlags
   const twoFlags = (toTwo === undefined ? 0 : hasToTwo) | (writeQuorum === undefined ? 0 : hasWriteQuorum)
-  writer.u8((postponement === undefined ? 0 : hasPostponement) | diskFlags | twoFlags)
+  writer.u8(
+    (postponement === undefined ? 0 : hasPostponement) | diskFlags | twoFlags | (succession === undefined ? 0 : hasSuccession)
+  )
   for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)])
     if (figure !== undefined) writer.varint(figure)
   if (writeQuorum !== undefined) writer.varint(writeQuorum)
+  if (succession === undefined) return
+  writer.utf8(succession.of)
+  writer.u8(successionStages.indexOf(succession.stage))
+  writer.utf8(succession.text)
 }
 
 function readHealing(reader: Reader): HealingTerms {
@@ -211,8 +220,15 @@ function readHealing(reader: Reader): HealingTerms {
     ...((flags & hasPostponement) === 0 ? {} : { postponement: { id: reader.varint(), ms: reader.varint() } }),
     ...((flags & hasDisk) === 0 ? {} : { disk: readDisk(flags, reader) }),
     ...((flags & hasToTwo) === 0 ? {} : { toTwo: true }),
-    ...((flags & hasWriteQuorum) === 0 ? {} : { writeQuorum: reader.varint() })
+    ...((flags & hasWriteQuorum) === 0 ? {} : { writeQuorum: reader.varint() }),
+    ...((flags & hasSuccession) === 0 ? {} : { succession: readSuccession(reader) })
   }
+}
+
+function readSuccession(reader: Reader): SuccessionNotice {
+  const of = reader.utf8()
+  const stage = successionStages[reader.u8()] ?? reader.fail('unknown stage of a successor')
+  return { of, stage, text: reader.utf8() }
 }
 
 function readDisk(flags: number, reader: Reader): DiskUse {

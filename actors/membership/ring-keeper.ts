@@ -297,6 +297,7 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
     arrived,
     ...(member.isWaiting === true ? { isWaiting: true } : {}),
     ...(hold && member.isWaiting === true && { waitsForRoomAt: (hosts.find(each => each.uid === hold.uid) ?? member).name }),
+    ...(member.succession && standing === 'joining' && { succession: member.succession }),
     ...(size && { disk: { dataBytes, ...size } }),
     ...(member.isStopping === true && { isStopping: true }),
     ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})

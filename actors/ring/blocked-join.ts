@@ -5,7 +5,8 @@ import type { HostView, RingView } from './ring-view.ts'
  * @returns undefined if the host is not joining, or no dead host is in its way
  */
 export function blockedJoinText({ hosts, pace }: Pick<RingView, 'hosts' | 'pace'>, newcomer: HostView): string | undefined {
-  if (newcomer.state !== 'joining') return undefined
+  // A successor says itself what it waits for.
+  if (newcomer.state !== 'joining' || newcomer.succession !== undefined) return undefined
   const dead = hosts.filter(
     ({ state, standing, isReplaced, isRemoving }) =>
       state === 'down' && (standing === 'up' || standing === 'leaving') && !isReplaced && !isRemoving

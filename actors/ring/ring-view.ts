@@ -2,7 +2,7 @@ import type { Address, ThreadAddress } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { DiskSize } from '../../model/load/high-water.ts'
 import type { DegradedMark } from '../../model/membership/disk-health.ts'
-import type { HostState, Standing } from '../../model/membership/membership.ts'
+import type { HostState, Standing, SuccessionNotice } from '../../model/membership/membership.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 
 /** What other threads need to know about a host. */
@@ -45,6 +45,8 @@ export interface HostView {
   readonly isWaiting?: boolean
   /** Set if it waits only for room: the name of the host whose disk is too small for its join, usually its own. */
   readonly waitsForRoomAt?: string
+  /** Set while it is a newcomer with the setting `replaces`. Beside a host of 0.9.0 or earlier, only its own view has this. */
+  readonly succession?: SuccessionNotice
   /** Its disk as last announced, with the bytes of its own data. Not set while a host runs 0.6.0 or an earlier release. */
   readonly disk?: DiskSize & { readonly dataBytes: number }
   /** Whether it is starting, stopping or bypassed. It still gets writes as a replica, but no request that other hosts can answer. */

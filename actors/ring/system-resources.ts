@@ -22,6 +22,8 @@ export interface SystemResources {
    * false.
    */
   readonly asksFirst?: boolean
+  /** Name of the dead host whose place this one takes, if it is new. */
+  readonly replaces?: string | undefined
   /** How long a host must be down before the cluster goes on without it. Default 0: never. */
   readonly healAfterMs?: number
   /** Whether three hosts may heal to two. Default false. */

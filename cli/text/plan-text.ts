@@ -130,7 +130,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     labelled(
       output,
       'takes     ',
-      `about ${plan.seconds_expected} s, at ${bytesText(plan.bytes_per_second)}/s for each host (${plan.rate})`
+      `about ${plan.seconds_expected} s, at ${bytesText(plan.bytes_per_second)}/s for each host (${plan.rate})${aheadText(plan)}`
     ),
     margin < 0
       ? painted(
@@ -145,6 +145,11 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     ...(plan.state === 'staged' ? ['', lack === undefined ? nextSteps.fitting : nextSteps.tooLarge] : [])
   ]
   await output.write(`${lines.join('\n')}\n`)
+}
+
+function aheadText({ steps_ahead: ahead = [] }: PlanShown): string {
+  if (ahead.length === 0) return ''
+  return `, including what comes first: ${ahead.map(({ change, host }) => `${change} ${host}`).join(', ')}`
 }
 
 const nextSteps = Object.freeze({

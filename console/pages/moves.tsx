@@ -103,8 +103,8 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
       <p>If a host returns, it catches up by itself. Replace or remove it only if it is gone for good.</p>
       {needed.length > 0 && (
         <p>
-          Too few hosts would remain without {listed(needed)}. Start a new host in the same zone with{' '}
-          <code>--newcomers wait</code> and <code>--join</code>, then plan the replacement above.
+          Too few hosts would remain without {listed(needed)}. Start a new host in the same zone with <code>--join</code> and{' '}
+          <code>--replaces NAME</code>. It then takes that host’s place by itself.
         </p>
       )}
       <div class="buttons">

@@ -14,7 +14,7 @@ export type Standing = (typeof standings)[number]
 
 /**
  * What an operator has ordered for a dead host. `replace`: a plan replaces it. `remove`: it is removed if enough hosts remain.
- * `force`: it is removed in any case. `heal`: no operator has ordered anything, and the cluster takes it out by itself.
+ * `force`: it is removed in any case. `heal`: no operator has given a command, and healing or a named successor takes it out.
  */
 export const deathOrders = Object.freeze(['replace', 'remove', 'force', 'heal'] as const)
 
@@ -49,6 +49,17 @@ export interface RoomHold {
   readonly plan: number
 }
 
+export const successionStages = Object.freeze(['waiting', 'replacing', 'refused'] as const)
+
+/** What a newcomer with the setting `replaces` says about its progress. */
+export interface SuccessionNotice {
+  /** Name of the host that it is to replace. */
+  readonly of: string
+  readonly stage: (typeof successionStages)[number]
+  /** For operators: a sentence without its subject, such as `is replacing host-2`. */
+  readonly text: string
+}
+
 /** What a host contributes to the decision to heal. Its disk also decides whether other changes fit. */
 export interface HealingTerms {
   /** Its setting `healAfterMs`. */
@@ -60,6 +71,8 @@ export interface HealingTerms {
   readonly toTwo?: true | undefined
   /** Its setting `writeQuorum`, if that rules two hosts out and all members know `healToTwo`. */
   readonly writeQuorum?: number | undefined
+  /** Only set if all members know the setting `replaces`. */
+  readonly succession?: SuccessionNotice | undefined
 }
 
 /** One of several hosts that join together, with the seat for which their ring is prepared. */
@@ -276,9 +289,10 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
 
 function healingWords({ healing, isHealed = false }: Partial<Member>): readonly unknown[] {
   if (healing === undefined && !isHealed) return []
-  const { afterMs, postponement, disk, toTwo, writeQuorum } = healing ?? {}
+  const { afterMs, postponement, disk, toTwo, writeQuorum, succession } = healing ?? {}
   const words = [isHealed, afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)]
-  return toTwo === undefined && writeQuorum === undefined ? words : [...words, toTwo !== undefined, writeQuorum ?? 0]
+  const twoWords = toTwo === undefined && writeQuorum === undefined ? [] : [toTwo !== undefined, writeQuorum ?? 0]
+  return [...words, ...twoWords, ...(succession === undefined ? [] : [succession.of, succession.stage, succession.text])]
 }
 
 /** The figures of a disk that earlier releases do not know. */

@@ -182,14 +182,15 @@ function hasRoom(disk: DiskUse | undefined, bytes: number, isDue: boolean): bool
   return disk === undefined ? bytes === 0 || !isDue : disk.roomBytes > roomFactor * bytes
 }
 
-/** The hosts that can take the subject's place. One that has begun to do so is the only choice. */
+/** The hosts that can take the subject's place. One that has begun to do so is the only choice, and one that names it comes first. */
 function newcomersFor(subject: Member, members: readonly Member[]): readonly Member[] {
   if (subject.standing !== 'up') return []
   const begun = changesOf(members).find(({ replaced }) => replaced === subject)?.by
   if (begun?.state === 'joining') return [begun]
   const hasNamesake = (member: Member): boolean =>
     members.some(other => other !== member && other.name === member.name && !isGone(other.state))
-  return members.filter(
-    each => each.state === 'joining' && each.zone === subject.zone && each.replaces === undefined && !hasNamesake(each)
-  )
+  const namesSubject = ({ healing }: Member): number => Number(healing?.succession?.of === subject.name)
+  return members
+    .filter(each => each.state === 'joining' && each.zone === subject.zone && each.replaces === undefined && !hasNamesake(each))
+    .sort((a, b) => namesSubject(b) - namesSubject(a))
 }

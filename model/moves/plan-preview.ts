@@ -1,5 +1,5 @@
 import { displacedOf, isDoubted, isGone, type Member } from '../membership/membership.ts'
-import { afterChange, type KeptPlan, turnsLeft } from './plan.ts'
+import { afterChange, type KeptPlan, turnsWithOthers } from './plan.ts'
 import { quorumOf } from '../quorum.ts'
 import { atTurn } from './ring-change.ts'
 import { type Ring, ringOf, type RingOptions } from '../ring/ring.ts'
@@ -16,6 +16,8 @@ export interface Gain {
 /** The effect of one change of a plan. */
 export interface Step {
   readonly change: StagedChange
+  /** False for a change outside the plan, which a later step has to wait for. */
+  readonly isPlanned: boolean
   /** Steps with the same turn run together. */
   readonly turn: number
   readonly gains: readonly Gain[]
@@ -30,7 +32,7 @@ export interface HostLoad {
   readonly after: number
 }
 
-/** The effect of the remaining changes of a plan. */
+/** The effect of the remaining changes of a plan, and of other changes that come first. */
 export interface Preview {
   readonly before: Ring
   readonly after: Ring
@@ -46,7 +48,7 @@ export type PreviewOptions = Omit<RingOptions, 'when'>
 /** Previews the remaining changes of a plan from the membership rows alone, so that all hosts with the same rows agree. */
 export function previewOf(kept: KeptPlan, members: readonly Member[], options: PreviewOptions): Preview {
   const reachableHosts = reachable(members)
-  const turns = turnsLeft(kept, members)
+  const turns = turnsWithOthers(kept, members)
   const rings = ringsAlong(turns, members, options)
   const before = rings[0]!
   let least = marginOf(before, reachableHosts)
@@ -60,13 +62,21 @@ export function previewOf(kept: KeptPlan, members: readonly Member[], options: P
     )
     // Of hosts that join together, each has its own gains. The first also has those of the other members.
     const names = changes.map(change => members.find(({ uid }) => uid === change.uid)?.name)
-    const gains = gainsOf(ring, after)
-    for (const [at, change] of changes.entries())
-      steps.push({ change, turn, gains: gains.filter(({ host }) => Math.max(0, names.indexOf(host)) === at), margin })
+    const gains = gainsOf(withoutRefilled(ring, changes, members), after)
+    for (const [at, change] of changes.entries()) {
+      const own = gains.filter(({ host }) => Math.max(0, names.indexOf(host)) === at)
+      steps.push({ change, isPlanned: kept.plan.changes.includes(change), turn, gains: own, margin })
+    }
     least = Math.min(least, margin)
   }
   const after = rings.at(-1)!
   return { before, after, loads: loadsOf(before, after), steps, margin: least }
+}
+
+/** A host that has lost its disk is on the ring already, but has to fetch all of its partitions. */
+function withoutRefilled(ring: Ring, changes: readonly StagedChange[], members: readonly Member[]): Pick<Ring, 'owners'> {
+  const names = changes.flatMap(({ kind, uid }) => (kind === 'join' ? (members.find(each => each.uid === uid)?.name ?? []) : []))
+  return { owners: ring.owners.map(own => own.filter(name => !names.includes(name))) }
 }
 
 /** The present ring, and then the ring after each turn. */
@@ -124,7 +134,7 @@ function marginOf({ owners }: Ring, reachableHosts: ReadonlySet<string>, except?
 }
 
 /** Replicas in `after` on hosts that did not hold the partition in `before`. */
-export function gainsOf(before: Ring, after: Ring): Gain[] {
+export function gainsOf(before: Pick<Ring, 'owners'>, after: Ring): Gain[] {
   return after.owners.flatMap((own, partition) =>
     own.filter(host => before.owners[partition]?.includes(host) !== true).map(host => ({ partition, host }))
   )

@@ -93,7 +93,7 @@ function whyNotWeigh(member: Member, weight: number, members: readonly Member[])
   return whyNotSteady(member, members)
 }
 
-function whyNotReplace(member: Member, replaced: number, members: readonly Member[]): Fault | undefined {
+export function whyNotReplace(member: Member, replaced: number, members: readonly Member[]): Fault | undefined {
   const old = members.find(({ uid }) => uid === replaced)
   if (old === undefined || isGone(old.state)) return bad('the host to replace is gone')
   const { name } = member
@@ -107,6 +107,8 @@ function whyNotReplace(member: Member, replaced: number, members: readonly Membe
     return bad(
       `${name} is in zone ${member.zone} of ${member.dc}, ${old.name} in zone ${old.zone} of ${old.dc}: use a host in the same zone`
     )
+  // It has begun by itself, because of its setting `replaces`.
+  if (member.replaces === replaced) return undefined
   const why = whyNotSteady(old, members)
   if (why === undefined || old.state !== 'down' || beingRemoved(members).has(old.uid)) return why
   return bad(

@@ -1,5 +1,5 @@
 import { displacedOf, isGone, type Member } from '../membership/membership.ts'
-import { joinsTogether } from './ring-change.ts'
+import { type Change, changesOf, joinsTogether, ranks, replacementRankIn } from './ring-change.ts'
 import type { Plan, StagedChange } from './staged-plan.ts'
 
 /** A plan with the host that keeps it. */
@@ -49,14 +49,43 @@ export function turnsOf({ keeper, plan }: KeptPlan): readonly StagedChange[] {
 
 /** The remaining changes, in lists that each make one change of the ring. Only consecutive joins share a list. */
 export function turnsLeft(kept: KeptPlan, members: readonly Member[]): readonly (readonly StagedChange[])[] {
+  return inTurns(
+    turnsOf(kept).filter(change => ['waiting', 'moving'].includes(progressOf(change, members))),
+    members
+  )
+}
+
+function inTurns(changes: readonly StagedChange[], members: readonly Member[]): readonly (readonly StagedChange[])[] {
   const turns: StagedChange[][] = []
-  for (const change of turnsOf(kept)) {
-    if (!['waiting', 'moving'].includes(progressOf(change, members))) continue
+  for (const change of changes) {
     const last = turns.at(-1)
     if (change.kind === 'join' && last?.[0]?.kind === 'join' && joinsTogether(members)) last.push(change)
     else turns.push([change])
   }
   return turns
+}
+
+/** `turnsLeft`, and before each of them the changes outside the plan that it has to wait for. */
+export function turnsWithOthers(kept: KeptPlan, members: readonly Member[]): readonly (readonly StagedChange[])[] {
+  const named = kept.plan.changes.flatMap(namedIn)
+  const changes = changesOf(members)
+  // Several hosts may announce the same removal.
+  let others = changes.filter(
+    ({ subject }, at) => !named.includes(subject.uid) && changes.findIndex(each => each.subject === subject) === at
+  )
+  return turnsLeft(kept, members).flatMap(turn => {
+    const first = turn[0]!
+    const begunAt = changes.findIndex(({ kind, subject }) => kind === first.kind && subject.uid === first.uid)
+    const rank = first.kind === 'replace' && first.isDead ? replacementRankIn(members) : ranks.ordinary
+    const ahead = others.filter(other => (begunAt < 0 ? other.rank <= rank : changes.indexOf(other) < begunAt))
+    others = others.filter(other => !ahead.includes(other))
+    return [...inTurns(ahead.map(asStaged), members), turn]
+  })
+}
+
+function asStaged({ kind, subject: { uid, nextWeight, removing }, replaced }: Change): StagedChange {
+  if (kind === 'replace') return { kind, uid, replaced: replaced!.uid, isDead: removing !== undefined }
+  return kind === 'weight' ? { kind, uid, weight: nextWeight! } : { kind, uid }
 }
 
 /** The changes whose turn it is, started or not; none if all are completed or the plan is not committed. */

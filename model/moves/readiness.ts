@@ -1,7 +1,7 @@
 import { type Fault, fault } from '../fault.ts'
 import { isDoubted, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { membersIn, otherDatacenters } from '../ring/datacenter.ts'
-import { remainingWithout } from './lost-hosts.ts'
+import { deathIn, isOwner, remainingWithout } from './lost-hosts.ts'
 import { planIn } from './plan.ts'
 import {
   arrivalOf,
@@ -16,7 +16,9 @@ import {
   membershipEpoch,
   movingNow,
   type Promised,
-  promisedChange
+  promisedChange,
+  ranks,
+  replacementRankIn
 } from './ring-change.ts'
 import type { Plan } from './staged-plan.ts'
 
@@ -76,22 +78,34 @@ export function isStalled(moving: Change, members: readonly Member[], uid: numbe
  * The hosts that a change is waiting for: each must have the data that it gains, and write to the new ring. A host that is away
  * holds the change up, because it may be gaining data. Exceptions are hosts that an operator has declared dead, and hosts whose
  * place and name another has taken. A leave waits until those are out of the ring, since its host takes its copies with it.
+ * For a host that a plan replaces, see `isReplacedFirst`.
  */
 export function unready(
-  { kind, subject, by, companions = [], standsInFor }: Change,
+  { kind, subject, by, rank, companions = [], standsInFor }: Change,
   members: readonly Member[]
 ): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
+  const isOvertakable = (kind === 'join' || kind === 'weight') && rank === ranks.ordinary
   const isExempt = (member: Member): boolean =>
     (kind === 'join' && hasLostDisk(member, members)) ||
     member === standsInFor ||
     isGone(member.state) ||
     member.standing === 'drained' ||
-    (removed.has(member.uid) && kind !== 'leave') ||
+    (removed.has(member.uid) && kind !== 'leave' && !(isOvertakable && isReplacedFirst(member, members))) ||
     (member.standing === 'joining' && member !== by && !companions.includes(member)) ||
     (kind === 'join' && member.name === by.name && member !== by && member.state === 'down')
   return members.filter(member => !isExempt(member) && !hasPromised(member, wanted))
+}
+
+/**
+ * Whether the owner counts as dead only so that a plan can replace it. That will overtake a join or a change of weight, which must not
+ * end without the owner in the meantime. If the replacement fails, the owner may return, and would not know the new ring.
+ */
+function isReplacedFirst(member: Member, members: readonly Member[]): boolean {
+  if (replacementRankIn(members) === ranks.ordinary || !isOwner(member, members)) return false
+  const deaths = members.flatMap(each => (isGone(each.state) ? [] : (deathIn(each, member.uid) ?? [])))
+  return deaths.length > 0 && deaths.every(({ order }) => order === 'replace')
 }
 
 /** Those of the `unready` hosts that have not reported their data either. */

@@ -11,7 +11,7 @@ import {
   ringMembers,
   successorOf
 } from '../membership/membership.ts'
-import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery } from '../wire-version.ts'
+import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery, wireOfSuccessors } from '../wire-version.ts'
 
 /**
  * A change of one host's place on the ring. It is announced and ended in the row of the host that carries it out. So no other
@@ -25,6 +25,8 @@ export interface Change {
   readonly by: Member
   /** Ticket of the row, see `ticketOf`. */
   readonly ticket: number
+  /** One of `ranks`. */
+  readonly rank: number
   /** For a `replace`: the host whose place the subject takes. */
   readonly replaced?: Member
   /** For a `join` of several hosts: the newcomers that join with the subject. */
@@ -50,10 +52,28 @@ export interface Promised {
   readonly announced?: readonly (readonly [uid: number, ticket: number])[]
 }
 
+/** Changes run by rank, and within a rank by ticket. A change that loses its turn to one of a lower rank starts over. */
+export const ranks = Object.freeze({
+  /** The host that healing or a named successor takes out may return, so no other change may end without it. */
+  healing: 0,
+  /** A host that has lost its disk takes its own place again. No other change can complete while its former self is a member. */
+  refill: 1,
+  /** A plan's replacement of a dead host restores lost replicas. */
+  replacement: 2,
+  ordinary: 3
+})
+
 /**
- * All announced changes, in the order in which they run. Hosts that replace a failed host of the same name come first, because no
- * other change can complete while the failed one is a member. The others are ordered by ticket. Changes of the same host share the
- * earliest turn. A host that was declared dead carries out nothing, so promises to it end.
+ * The rank of a plan's replacement of a dead host. Earlier releases order it by its ticket alone, and so do all hosts while one of them
+ * is a member, even the dead one. The order is part of the epoch, so hosts that disagree about a member's release complete nothing.
+ */
+export function replacementRankIn(members: readonly Member[]): number {
+  return wireOf(members) >= wireOfSuccessors ? ranks.replacement : ranks.ordinary
+}
+
+/**
+ * All announced changes, in the order in which they run: see `ranks`. Changes of the same host share the earliest turn. A host that
+ * was declared dead carries out nothing, so promises to it end.
  * @param withOrphans whether to include replacements whose newcomer has lost its disk, since a promise may still hold for one
  */
 export function changesOf(members: readonly Member[], withOrphans = false): readonly Change[] {
@@ -75,7 +95,7 @@ function perList<Result>(compute: (members: readonly Member[]) => Result): (memb
 }
 
 function listChanges(members: readonly Member[], withOrphans: boolean): readonly Change[] {
-  const changes: (Change & { readonly rank: number; turn: number })[] = []
+  const changes: (Change & { turn: number })[] = []
   const dead = declaredDead(members)
   const condemned = new Set(
     members.flatMap(({ uid, state, removing }) => (isGone(state) || dead.has(uid) ? [] : (removing ?? [])))
@@ -84,18 +104,12 @@ function listChanges(members: readonly Member[], withOrphans: boolean): readonly
   for (const by of members) {
     if (!announcesChange(by) || isGone(by.state) || dead.has(by.uid)) continue
     const ticket = by.ticket ?? by.incarnation
-    const change = {
-      subject: by,
-      by,
-      ticket,
-      turn: ticket,
-      rank: isHealing(by) && !isHealingSuspended(by.removing!, members) ? -1 : 1
-    }
+    const change = { subject: by, by, ticket, turn: ticket, rank: rankOf(by, members) }
     if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
       changes.push({
         ...change,
         kind: 'join',
-        rank: replacesAnother(by, members) ? 0 : 1,
+        rank: replacesAnother(by, members) ? ranks.refill : ranks.ordinary,
         ...(by.joinsWith && { companions: companionsOf(by, members) })
       })
     if (by.standing === 'leaving' && !displaced.has(by.uid)) changes.push({ ...change, kind: 'leave' })
@@ -114,6 +128,12 @@ function listChanges(members: readonly Member[], withOrphans: boolean): readonly
     for (const { subject, ticket } of changes) if (subject === change.subject) change.turn = Math.min(change.turn, ticket)
   }
   return changes.sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.subject.uid - b.subject.uid || a.by.uid - b.by.uid)
+}
+
+function rankOf(by: Member, members: readonly Member[]): number {
+  if (isHealing(by)) return isHealingSuspended(by.removing!, members) ? ranks.ordinary : ranks.healing
+  const replacesDead = by.standing === 'joining' && by.removing !== undefined && by.removing === by.replaces
+  return replacesDead ? replacementRankIn(members) : ranks.ordinary
 }
 
 /** Whether the host takes another out without an operator. That goes before all other changes, since the other may return. */

@@ -41,6 +41,13 @@ export interface Plan {
   readonly by?: 'autoscaler' | 'healing'
 }
 
+/** Whether two changes have the same effect on the ring. A host to replace may have gone down or returned between the two. */
+export function isSameChange(a: StagedChange, b: StagedChange): boolean {
+  const operandOf = (change: StagedChange): number =>
+    change.kind === 'weight' ? change.weight : change.kind === 'replace' ? change.replaced : 0
+  return a.kind === b.kind && a.uid === b.uid && operandOf(a) === operandOf(b)
+}
+
 /** Text form of a plan, for hashes and on the wire. The same plan gives the same text on every host. */
 export function planText({ id, isCommitted, isPaused, bytesPerSecond, changes, by }: Plan): string {
   const rows = changes.map(change =>

@@ -72,7 +72,7 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
     ...heldReasons(view),
     ...lags.flatMap(behindReasons),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks?.get(uid) ?? {})),
-    ...hosts.filter(takesPart).flatMap(movingReasons),
+    ...hosts.filter(host => takesPart(host) && host.succession === undefined).flatMap(movingReasons),
     ...view.hosts.flatMap(host => blockedReasons(view, host))
   ]
   return { healthy: reasons.length === 0, reasons }
@@ -185,14 +185,21 @@ function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
   })
 }
 
-/** The newcomers that are held back, and do not wait on purpose. */
+/** The newcomers that are held back, and do not wait on purpose, and the successors. */
 export function heldReasons(view: RingView): HealthReason[] {
   return [
     ...hostsOfAll(view).flatMap(({ name, state, waitsForRoomAt: at }) =>
       state !== 'joining' || at === undefined ? [] : reasonOf('join_lacks_room', name, { disk_of: at })
     ),
+    ...hostsOfAll(view).flatMap(successionReasons),
     ...misplacedIn(view).flatMap(({ host, ...rest }) => (rest.stage === 'owner' ? [] : reasonOf('host_misplaced', host, rest)))
   ]
+}
+
+function successionReasons({ name, state, succession }: HostView): HealthReason[] {
+  if (state !== 'joining' || succession === undefined) return []
+  const code = succession.stage === 'refused' ? 'successor_refused' : 'host_replacing'
+  return [reasonOf(code, name, { replaces: succession.of, progress: succession.text })]
 }
 
 export function clockReasons(name: string, clock: Partial<ClockShown>): HealthReason[] {

@@ -19,7 +19,13 @@ export interface ClusterOutline extends Outlook {
   readonly hosts_needed?: number
   readonly removed?: readonly string[]
   readonly health?: {
-    readonly reasons: readonly { readonly code: string; readonly host: string | null; readonly stopped?: true }[]
+    readonly reasons: readonly {
+      readonly code: string
+      readonly host: string | null
+      readonly stopped?: true
+      readonly replaces?: string
+      readonly detail?: string
+    }[]
   }
 }
 

@@ -52,7 +52,8 @@ export function hasStopped(name: string, { health }: Reasoned): boolean {
 /** Whether a newcomer is held back, and does not wait on purpose. */
 export function isHeld({ health }: Reasoned, name: string): boolean {
   const reasons = health?.reasons ?? []
-  return reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
+  const codes = ['host_misplaced', 'join_lacks_room', 'host_replacing', 'successor_refused']
+  return reasons.some(({ code, host }) => host === name && codes.includes(code))
 }
 
 /** Whether a newcomer waits on purpose, until a plan or healing needs it. */

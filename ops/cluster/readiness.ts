@@ -59,9 +59,9 @@ function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefine
 
 function ringMissing(view: RingView, host: string): string[] {
   const isWaiting = view.hosts.some(each => each.name === host && !takesPart(each))
-  const held = isWaiting ? heldReasons(view).find(reason => reason.host === host)?.detail : undefined
-  const missing = isWaiting ? [held ?? `${host} is waiting for a plan that lets it join`] : []
   const self = view.hosts.find(({ name }) => name === host)
+  const held = self?.state === 'joining' ? heldReasons(view).find(reason => reason.host === host)?.detail : undefined
+  const missing = held !== undefined ? [held] : isWaiting ? [`${host} is waiting for a plan that lets it join`] : []
   const blocked = self && blockedJoinText(view, self)
   if (blocked !== undefined) missing.push(blocked)
   const below = partitionsBelowQuorum(view)

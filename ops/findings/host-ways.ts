@@ -4,14 +4,12 @@ import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline, zoneCostOf } from '../cluster/host-remedies.ts'
-import { absentNames, awayNames, hasStopped, isHeld, isSpare } from '../cluster/host-states.ts'
+import { absentNames, hasStopped, isHeld, isSpare } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
 
 /** One address is enough for a join. The others help if that host fails meanwhile. */
 const routesMax = 3
-/** Enough to start a host. Healing resumes by itself afterwards. */
-const pauseMinutes = 10
 const onNewMachine = 'on a new machine, set up as in docs/recovery.md#replace-a-host'
 
 /** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
@@ -30,6 +28,8 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
   const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
+  const succession = cluster.health?.reasons.find(reason => reason.code === 'host_replacing' && reason.replaces === host.name)
+  if (succession !== undefined) return `start it again, or let its successor take over: ${succession.detail}`
   const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called)]
   return [
     way(start),
@@ -75,7 +75,7 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const once = absent.length > 1 ? '; commit once, after the last replace' : ''
   const changes = cluster.plan?.state === 'staged' ? cluster.plan.changes : []
   const staged = changes.find(change => change.replaces === host.name && change.is_dead === true)
-  if (staged !== undefined && !awayNames(cluster.hosts).includes(staged.host)) {
+  if (staged !== undefined && cluster.hosts.some(each => each.name === staged.host && each.state !== 'down')) {
     const others = changes.length > 1 ? ', and the other staged changes' : ''
     return [way(`carry out its staged replacement by ${staged.host}${others}${once}`, 'carillon commit --wait')]
   }
@@ -86,16 +86,14 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const abort = staged === undefined ? [] : ['carillon abort']
   const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is away too`}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
-  const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}. In the end, start it again without --newcomers wait`
-  const start = `${hostCommand(cluster, successor, zone, host.dc)} --newcomers wait`
-  return [way(text, ...healingPause(cluster), ...abort, start, ...commands)]
-}
-
-/** Healing would take a newcomer as soon as it appears, and the commands that follow would be refused. */
-function healingPause({ healing, hosts }: ClusterOutline): string[] {
-  if (healing === undefined || absentNames(hosts).length > 1) return []
-  // A new postponement would shorten the operator's own.
-  return healing.seconds_postponed > 60 * pauseMinutes ? [] : [`carillon postpone ${pauseMinutes}m`]
+  const start = `${hostCommand(cluster, successor, zone, host.dc)} --replaces ${name}`
+  // If several hosts are down, writes may be lost, so a successor does not begin by itself.
+  if (absent.length > 1) {
+    const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}`
+    return [way(text, ...abort, start, ...commands)]
+  }
+  const text = `replace it. Run the host command ${onNewMachine}. That host begins by itself after a minute${staged === undefined ? '' : caveat}`
+  return [way(text, ...abort, start)]
 }
 
 function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }: Called): Way[] {

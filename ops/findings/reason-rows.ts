@@ -243,6 +243,25 @@ export const reasonRows = {
     remedy: ({ phase }) =>
       `nothing to do, unless it ${phase === undefined ? 'waits for a plan: then stage its join, and commit' : 'stays like this'}`
   }),
+  /** `progress` is a sentence without its subject, which also says what the successor waits for. */
+  host_replacing: reasonRow<{ replaces: string; progress: string }>({
+    severity: 'note',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ progress }) => progress,
+    named: (host, detail) => `${host} ${detail}`,
+    cause: 'its setting replaces names a host that is down',
+    remedy: 'nothing to do, unless it says what it needs'
+  }),
+  successor_refused: reasonRow<{ replaces: string; progress: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: ({ progress }) => progress,
+    named: (host, detail) => `${host} ${detail}`,
+    cause: 'the setting replaces applies only to a host that has been down ever since its successor first started',
+    remedy: 'decide whether it replaces a host or joins; see docs/recovery.md#replace-a-host'
+  }),
   join_blocked: reasonRow({
     severity: 'warning',
     mayRefuse: false,

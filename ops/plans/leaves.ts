@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { changeOf, isOpen, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { outlookOf, whyNoRoom } from '../../model/moves/room.ts'
-import type { StagedChange } from '../../model/moves/staged-plan.ts'
+import { isSameChange, type StagedChange } from '../../model/moves/staged-plan.ts'
 
 /** Hosts that are to leave in one plan. */
 interface Leaves {
@@ -49,7 +49,7 @@ export function whyNotLeaves(
   for (const host of hosts.toSorted((a, b) => Number(a === asked) - Number(b === asked))) {
     const change = changeOf(members, { kind: 'leave', host })
     if (isFault(change)) return change
-    changes.push(change)
+    if (!changes.some(staged => isSameChange(staged, change))) changes.push(change)
   }
   const why = whyNotPlanned(changes, { members, hostsNeeded })
   if (why !== undefined || !commits || ignoresRoom) return why

@@ -110,6 +110,8 @@ export interface PlanShown extends PlanBrief {
   readonly owners_after?: readonly (readonly string[])[]
   /** Remaining steps, in order. Consecutive joins run together. */
   readonly steps: readonly StepShown[]
+  /** Changes outside the plan that it has to wait for. The loads and `seconds_expected` include them. Absent if there are none. */
+  readonly steps_ahead?: readonly StepShown[]
   readonly replicas_to_move: number
   readonly bytes_to_move: number
   /** Whether every record was counted. If false, the sizes are estimated from samples. */
@@ -313,12 +315,14 @@ function figuresOf(
       host: members.find(({ uid }) => uid === step.change.uid)?.name ?? '',
       replicas: step.gains.length,
       bytes: bytesOf(step.gains),
-      seconds: Math.ceil(secondsPerChange + most / bytesPerSecond),
+      seconds: Math.ceil(secondsPerChange + most / (step.isPlanned ? bytesPerSecond : unthrottled)),
       quorum_margin: step.margin
     }
   })
   const secondsByTurn: number[] = []
   for (const [at, { turn }] of steps.entries()) secondsByTurn[turn] = Math.max(secondsByTurn[turn] ?? 0, shown[at]!.seconds)
+  const planned = shown.filter((_, at) => steps[at]!.isPlanned)
+  const ahead = shown.filter(step => !planned.includes(step))
   const total = (ring: typeof before) =>
     Math.max(
       1,
@@ -337,9 +341,10 @@ function figuresOf(
       mates_after: matesShown(matesAfter.get(load.host))
     })),
     owners_after: after.owners,
-    steps: shown,
-    replicas_to_move: shown.reduce((sum, { replicas }) => sum + replicas, 0),
-    bytes_to_move: shown.reduce((sum, { bytes }) => sum + bytes, 0),
+    steps: planned,
+    ...(ahead.length > 0 && { steps_ahead: ahead }),
+    replicas_to_move: planned.reduce((sum, { replicas }) => sum + replicas, 0),
+    bytes_to_move: planned.reduce((sum, { bytes }) => sum + bytes, 0),
     bytes_are_exact: [...sizes.values()].every(({ isExact }) => isExact),
     seconds_expected: secondsByTurn.reduce((sum, seconds) => sum + seconds, 0),
     bytes_per_second: bytesPerSecond,

@@ -133,6 +133,8 @@ export interface Machine {
   /** Its host's settings; default: those of the cluster. */
   healAfterMs?: number
   healToTwo?: boolean
+  /** The setting `replaces`. */
+  replaces?: string | undefined
   /** Change them only while its host does not run. */
   settings?: MachineSettings
 }
@@ -460,6 +462,7 @@ export class SimulatedCluster {
       // Once the host is a member, it does not need a plan any more.
       ...(machine.asksFirst && machine.saved === undefined && machine.uid < uidAfterWipe ? { asksFirst: true } : {}),
       foundsDatacenter: machine.founds,
+      replaces: machine.replaces,
       defaults: this.#defaults(machine),
       clusterFile: simulatedClusterFile(machine, clock, this.#options),
       run: this.#runPortOf(machine),

@@ -27,20 +27,22 @@ export function nameOf({ kind, step, cut, blow, back }: FaultCase): string {
 /** @param which `distinct`: if a split leaves the same saved states as at an earlier step, the blows are not tried again */
 function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every', placement?: Placement): Generator<FaultCase> {
   const isSmall = which === 'leader'
-  const { leader, absent } = changeKinds[kind]!
+  const { leader, absent, older, struck, staysOff } = changeKinds[kind]!
   const { steps, hosts } = stepsOf(changeKinds[kind]!, placement)
-  const promised = steps.findIndex(({ host, isPromised }) => host === leader && isPromised)
+  // The leader may have promised another change before its own.
+  const promised = steps.findIndex(({ host, promisesOwn }) => host === leader && promisesOwn)
   const end = steps.findIndex(({ host }, at) => host === leader && at > promised)
+  const tested = struck === undefined ? steps : steps.slice(0, end + 1)
   // The first host stays with the rest, so that each split comes once.
   for (const cut of subsetsOf(hosts.slice(1))) {
     const sides: Side[] = cut.length === 0 ? ['rest'] : ['rest', 'cut']
-    const blows = blowKinds.flatMap(kind =>
-      (isSmall ? [leader] : hosts).flatMap(host =>
+    const blows = (isSmall && struck !== undefined ? (['restart'] as const) : blowKinds).flatMap(kind =>
+      (isSmall ? [older ?? leader] : which === 'every' ? hosts : (struck ?? hosts)).flatMap(host =>
         (kind === 'heal' ? sides.slice(0, 1) : sides).map(side => ({ kind, host, side }))
       )
     )
     const tried = new Set<string>()
-    for (const [at, { host }] of steps.entries()) {
+    for (const [at, { host }] of (which === 'every' ? steps : tested).entries()) {
       if (isSmall && (cut.length === 0 ? host !== leader : at !== end)) continue
       const plain = { kind, placement, step: at + 1, cut, blow: undefined, back: undefined }
       const saved = which === 'distinct' && cut.length > 0 ? savedAfterSplit(plain) : String(at)
@@ -48,7 +50,7 @@ function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every', placemen
       tried.add(saved)
       if (!isNew) yield plain
       for (const blow of isNew ? [undefined, ...blows] : [])
-        for (const back of [undefined, ...(absent === undefined ? [] : sides)]) yield { ...plain, blow, back }
+        for (const back of [undefined, ...(absent === undefined || staysOff ? [] : sides)]) yield { ...plain, blow, back }
     }
   }
 }

@@ -34,7 +34,8 @@ export interface FaultCase {
 
 export interface SavedStep {
   readonly host: string
-  readonly isPromised: boolean
+  /** Whether it has promised a change that it leads itself. */
+  readonly promisesOwn: boolean
 }
 
 const seed = 1
@@ -62,6 +63,7 @@ export function stepsOf(
 export function beginChange(cluster: RingCluster, kind: ChangeKind, onStep: (step: SavedStep) => void): void {
   if (kind.hasSpare) cluster.launch(true)
   cluster.until('all hosts know each other', () => cluster.unrest() === undefined)
+  kind.beforeOutage?.(cluster)
   if (kind.absent !== undefined) cluster.split([kind.absent])
   const isMissed = ({ name }: Machine): boolean =>
     name === kind.absent ||
@@ -73,7 +75,8 @@ export function beginChange(cluster: RingCluster, kind: ChangeKind, onStep: (ste
     const text = stepText(machine)
     if (text === last.get(machine)) return
     last.set(machine, text)
-    onStep({ host: machine.name, isPromised: machine.saved!.promised !== undefined })
+    const promisesOwn = machine.saved!.promised?.announced?.some(([uid]) => uid === machine.uid) === true
+    onStep({ host: machine.name, promisesOwn })
   }
   kind.begin(cluster)
 }

@@ -7,14 +7,16 @@ import {
 } from '../../actors/membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { gainsOf, mayCopy } from '../../actors/ring/gained-partitions.ts'
+import { periodDefaults } from '../../actors/ring/periods.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { systemTree } from '../../actors/tree.ts'
 import type { Message } from '../../bus/bus.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
+import { successionDelayMs } from '../../model/moves/succession.ts'
 import { type Placement, seated } from '../../model/ring/teams.ts'
-import { versionWithRange } from '../../model/wire-version.ts'
+import { versionWithRange, wireOfSuccessors } from '../../model/wire-version.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import { treeOf } from '../clients/client-crew.ts'
@@ -35,6 +37,7 @@ const healAfterMs = 1_000
 /** Longer than a message takes, so that news and faults arrive while a save is open. */
 const saveMs = 5
 export const dayMs = 86_400_000
+const olderVersion = versionWithRange('0.9.0', { least: 3, most: wireOfSuccessors - 1 })
 const replyMsMax = 100
 const patienceMs = 90_000
 const pollMs = 50
@@ -43,20 +46,23 @@ const pollMs = 50
 interface Start {
   readonly owners: number
   readonly healsToTwo?: true
+  /** A host that announces the wire versions of 0.9.0 until it restarts. */
+  readonly older?: string
 }
 
 interface Transfers {
-  readonly reaches: (host: string, source: number) => boolean
+  /** Whether the host can complete its copy from these sources. */
+  readonly canFetch: (host: string, sources: readonly number[]) => boolean
   view?: RingView
   arrival?: string
 }
 
 /** Takes the place of the transfer agent. There is no data, so a host has all of it as soon as it reaches its sources. */
-const emptyTransfers: Behaviour<Transfers, RingNews | RenewRing, Transfers['reaches']> = {
+const emptyTransfers: Behaviour<Transfers, RingNews | RenewRing, Transfers['canFetch']> = {
   kind: 'transfer-agent',
-  start(reaches, context) {
+  start(canFetch, context) {
     followRing(context, undefined)
-    return { reaches }
+    return { canFetch }
   },
   receive(state, message, context) {
     if (message.kind === 'ring') state.view = message.view
@@ -66,7 +72,11 @@ const emptyTransfers: Behaviour<Transfers, RingNews | RenewRing, Transfers['reac
     if (view === undefined || self < 0 || view.moving === 0) return
     const arrival = arrivalOf(view.epoch, view.moving)
     const isFetched = (): boolean =>
-      mayCopy(view) && gainsOf(view, {}, self).every(({ source }) => state.reaches(context.host, source))
+      mayCopy(view) &&
+      state.canFetch(
+        context.host,
+        gainsOf(view, {}, self).map(({ source }) => source)
+      )
     if (state.arrival === arrival ? message.kind === 'ring' : !isFetched()) return
     state.arrival = arrival
     context.signal(gossipAgentOf(context.host), { kind: 'arrived', epoch: arrival })
@@ -86,20 +96,31 @@ export class RingCluster {
   readonly violations: Violation[] = []
   /** Called whenever a host has saved its rows and its promise, before another hears of them. */
   onSave: ((machine: Machine) => void) | undefined
+  /** While this is true of a host, it does not complete its copy. */
+  isCopySlow: (host: string) => boolean = () => false
+  /** Those of the latest `split`. */
+  #groups: readonly (readonly string[])[] = []
   readonly #operator: ActorSystem<undefined>
   readonly #replies: Message[] = []
   readonly #onLine: ((line: string) => void) | undefined
 
   /** Starts hosts that are members already. @param onLine gets a line for each saved state and each act */
-  constructor(seed: number, { owners, healsToTwo }: Start, placement: Placement = 'teams', onLine?: (line: string) => void) {
+  constructor(
+    seed: number,
+    { owners, healsToTwo, older }: Start,
+    placement: Placement = 'teams',
+    onLine?: (line: string) => void
+  ) {
     this.#onLine = onLine
     const tree = systemTree()
     const real = tree.children.filter(({ name }) => name === 'ring-keeper' || name === 'gossip-agent')
-    const args: Transfers['reaches'] = (host, source) =>
-      this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name))
+    const args: Transfers['canFetch'] = (host, sources) =>
+      !this.isCopySlow(host) &&
+      sources.every(source => this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name)))
     this.hosts = new SimulatedCluster({
       ...{ seed, hosts: owners, threads: 0, partitions, placement, healAfterMs, saveMs, encode: false },
       healToTwo: healsToTwo === true,
+      periods: { ...periodDefaults, haste: successionDelayMs / healAfterMs },
       weather: { delayMinMs: 0.2, delayMaxMs: 2 },
       systemTree: { ...tree, children: [...real, { type: 'actor', name: 'transfer-agent', behaviour: emptyTransfers, args }] },
       onSave: machine => {
@@ -110,16 +131,12 @@ export class RingCluster {
     this.watch = new RingWatch(this.hosts, (invariant, text) => this.violate(invariant, text))
     this.hosts.simulation.watch(seen => this.watch.see(seen))
     this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
+    if (older !== undefined) this.hosts.machine(older).version = olderVersion
     const members: Member[] = []
     // These hosts measure no disk, so their rows keep what they say at the start.
     const disk = healsToTwo && { disk: { dataBytes: 0, roomBytes: 0 } }
-    for (const { name, uid, dc } of this.hosts.machines) {
-      const { self, birthShape } = memoryMembership(
-        { name, uid, dc, threads: 0, version: versionWithRange('0') },
-        partitions,
-        3,
-        placement
-      )
+    for (const { name, uid, dc, version = versionWithRange('0') } of this.hosts.machines) {
+      const { self, birthShape } = memoryMembership({ name, uid, dc, threads: 0, version }, partitions, 3, placement)
       members.push({
         ...seated(members, [self], birthShape)[0]!,
         healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs }, ...disk }
@@ -129,6 +146,7 @@ export class RingCluster {
       machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3, placement }, members, table: {} }
     for (const { name } of this.hosts.machines) this.hosts.start(name)
     this.until('the cluster has started', () => this.unrest() === undefined)
+    if (older !== undefined) this.hosts.machine(older).version = undefined
     this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })
   }
 
@@ -161,7 +179,19 @@ export class RingCluster {
 
   /** Starts a new host. @param asksFirst whether it waits for a plan */
   launch(asksFirst = false): string {
-    const { name } = this.hosts.add({ asksFirst })
+    return this.#start(this.hosts.add({ asksFirst }))
+  }
+
+  /** Starts a new host with the setting `replaces`. Here it waits for a second, not a minute. */
+  launchSuccessor(replaces: string): string {
+    const machine = this.hosts.add()
+    machine.replaces = replaces
+    return this.#start(machine)
+  }
+
+  /** A new host must not connect the sides of a split. */
+  #start({ name }: Machine): string {
+    if (this.#groups.length > 0) this.split(...this.#groups)
     this.hosts.start(name)
     return name
   }
@@ -177,6 +207,7 @@ export class RingCluster {
 
   /** Cuts these groups of hosts off from each other and from the rest, and restores all other links. */
   split(...groups: readonly (readonly string[])[]): void {
+    this.#groups = groups
     const rest = this.hosts.machines.map(({ name }) => name).filter(name => !groups.flat().includes(name))
     const all = [...groups, rest].filter(group => group.length > 0)
     this.say(`==== the network is ${all.map(group => group.join(' ')).join(' | ')}`)

@@ -270,7 +270,7 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
     return findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!.remedy
   }
   const down = { state: 'down' }
-  t.match(remedyOf({ b: down }, 3), /carillon replace b b-2, .*carillon remove b --wait$/)
+  t.match(remedyOf({ b: down }, 3), /--replaces b\. .*carillon remove b --wait$/)
   for (const remedy of [
     remedyOf({ b: down }, 4),
     remedyOf({ b: down }),
@@ -278,7 +278,7 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
     remedyOf({ b: down, c: { state: 'leaving' } }, 3),
     remedyOf({ b: down, c: { dc: 'dc2' } }, 3)
   ]) {
-    t.match(remedy, /^start it again.*carillon replace b b-2/)
+    t.match(remedy, /^start it again.*--replaces b/)
     t.match(remedy, /carillon remove b --accept-loss/)
   }
   t.match(remedyOf({ b: down, c: down }, 2), /which loses the writes .*: carillon remove b --accept-loss$/)
@@ -399,12 +399,26 @@ t.test('doctor: a host is down → the command for its successor joins this clus
     const { ways } = findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!
     return ways![1]!.commands
   }
-  const [start, rest] = ['carillon host --name b-2 --zone east --join', ['carillon replace b b-2', 'carillon commit --wait']]
-  t.same(commandsWith({ a: { route: 'a:7620' }, c: { route: 'c:7620' } }), [`${start} a:7620,c:7620 --newcomers wait`, ...rest])
-  t.equal(commandsWith({ a: { route: '[::1]:7620' } })[0], `${start} '[::1]:7620' --newcomers wait`)
-  t.equal(commandsWith({ a: { route: 'a:0' } })[0], `${start} bus --newcomers wait`)
-  t.equal(commandsWith({ a: { route: 'a:1' }, c: { route: 'c:1', dc: 'dc2' } })[0], `${start} a:1 --dc dc1 --newcomers wait`)
-  t.same(commandsWith({ d: { state: 'joining', waiting: true, zone: 'east' } }), ['carillon replace b d', rest[1]])
+  const start = 'carillon host --name b-2 --zone east --join'
+  t.same(commandsWith({ a: { route: 'a:7620' }, c: { route: 'c:7620' } }), [`${start} a:7620,c:7620 --replaces b`])
+  t.equal(commandsWith({ a: { route: '[::1]:7620' } })[0], `${start} '[::1]:7620' --replaces b`)
+  t.equal(commandsWith({ a: { route: 'a:0' } })[0], `${start} bus --replaces b`)
+  t.equal(commandsWith({ a: { route: 'a:1' }, c: { route: 'c:1', dc: 'dc2' } })[0], `${start} a:1 --dc dc1 --replaces b`)
+  t.same(commandsWith({ d: { state: 'joining', waiting: true, zone: 'east' } }), [
+    'carillon replace b d',
+    'carillon commit --wait'
+  ])
+})
+
+t.test('doctor: the successor in a staged plan is suspect, or down → commit; only if it is down, abort', async t => {
+  const commandsWith = (state: 'suspect' | 'down') => {
+    const facts = clusterWith({ hosts: { b: { state: 'down' }, d: { state, waiting: true, partitions: 0 } } })
+    const changes = [{ change: 'replace', host: 'd', replaces: 'b', is_dead: true, stands: 'waiting' }] as const
+    const plan = { id: 1, keeper: 'a', by: 'operator', state: 'staged', throttle: 0, changes, waits_for: [] } as const
+    return findingIn({ ...facts, about: { ...facts.about, plan } }, 'host_away')!.ways![1]!.commands
+  }
+  t.same(commandsWith('suspect'), ['carillon commit --wait'])
+  t.equal(commandsWith('down')[0], 'carillon abort')
 })
 
 function reportWith(changes: Changes) {
@@ -441,7 +455,7 @@ t.test('doctor: hosts need different steps, and an effect has a command → no r
       lines: ['b is down', /^d does not answer/],
       ways: [
         { text: /^for b: / },
-        { commands: [/host/, /replace b b-2/, /commit/] },
+        { commands: [/host .* --replaces b$/] },
         { commands: [/remove b/] },
         { text: /^for d: it may only be slow/ }
       ],
@@ -490,7 +504,7 @@ t.test('doctor: healing is hours or days away → the time in two units, and a p
     const healing = { state: 'postponed', host: 'b', seconds_left: left, seconds_postponed: left, detail: 'b goes' } as const
     const { ways } = findingIn({ ...facts, about: { ...facts.about, healing } }, 'host_away')!
     fits(t, ways![1], { text, commands: [`carillon postpone ${time}`] })
-    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*start it again without --newcomers wait/)
+    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*begins by itself/)
   }
 })
 

@@ -131,6 +131,8 @@ const reasons: Readonly<Record<HealthCode, HealthReason>> = {
   datacenter_behind: reasonOf('datacenter_behind', null, { dc: 'dc2', from: 'dc1', seconds: 60, keys: 2 }),
   clock_apart: reasonOf('clock_apart', 'a', { offset_ms: 900 }),
   host_moving: reasonOf('host_moving', 'a', { phase: 'leaving' }),
+  host_replacing: reasonOf('host_replacing', 'a', { replaces: 'e', progress: 'is replacing e' }),
+  successor_refused: reasonOf('successor_refused', 'a', { replaces: 'e', progress: 'will not replace e: it is running' }),
   join_blocked: reasonOf('join_blocked', 'a', {})
 }
 
@@ -321,7 +323,7 @@ t.test('a host is down, and a disk fills → each view names the host, the time 
   const trouble = { ...outage, machines: [disk({ full_in_seconds: 3 * 3_600 })] }
   for (const text of await viewsOf(trouble)) {
     t.match(text, 'will be full in 3 hours: nothing expired or deleted is erased while b is down')
-    t.match(text, 'carillon host --name b-2 --zone zone1 --join a:7620 --newcomers wait')
+    t.match(text, 'carillon host --name b-2 --zone zone1 --join a:7620 --replaces b')
     t.match(text, 'carillon remove b --wait')
     t.notMatch(text, /add hosts|delete keys/)
   }
@@ -331,7 +333,7 @@ t.test('a host is down, and a disk fills → each view names the host, the time 
 t.test('a host is down, and disks are full → no view advises a join, deletes, or a removal that needs room', async t => {
   const full = disk({ used_bytes: 96 * gb, refuses_writes: true, full_in_seconds: 0 })
   for (const text of await viewsOf({ ...outage, reasons: [...outage.reasons, reasons.no_room], machines: [full] })) {
-    t.match(text, 'carillon replace b b-2')
+    t.match(text, '--replaces b')
     t.notMatch(text, /add hosts|delete keys|carillon remove|will be full/)
   }
 })

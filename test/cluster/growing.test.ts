@@ -212,7 +212,7 @@ t.test(
     await endProcess(processes.get('host-2'), 'SIGKILL')
     await untilUp(most - 1)
 
-    const order = async (path: string, body: object, done: RegExp): Promise<void> => {
+    const order = async (path: string, body: object, done?: RegExp): Promise<void> => {
       const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
       await until(
         `the plan takes ${path}${request.body}`,
@@ -221,7 +221,7 @@ t.test(
             () => undefined
           )
           const text = (await response?.text()) ?? 'no answer'
-          if (response?.ok === true || done.test(text)) return true
+          if (response?.ok === true || done?.test(text) === true) return true
           say(`retrying: ${text}`)
           return false
         },
@@ -230,7 +230,7 @@ t.test(
     }
     const leaving = places.slice(fewest + 1)
     say(`${leaving.length} to leave`)
-    for (const { name } of leaving) await order('', { change: 'leave', host: name }, /already in the plan/)
+    for (const { name } of leaving) await order('', { change: 'leave', host: name })
     await order('/commit', {}, /nothing is staged/)
     await untilUp(fewest)
     await until('the hosts that left have ended', () => [...processes.values()].filter(isRunning).length === fewest, stepMsMax)

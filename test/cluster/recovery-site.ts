@@ -17,6 +17,8 @@ const hostCommand = /^carillon host --config host-(\d)\.yaml/
 export class RecoverySite {
   /** Further variables for commands. */
   readonly variables: Record<string, string> = {}
+  /** Hosts that run another build than this one, with the path of its program. */
+  readonly programs = new Map<number, string>()
   readonly #directory: string
   readonly #basePort: number
   readonly #hosts = new Map<number, ChildProcess>()
@@ -149,10 +151,11 @@ export class RecoverySite {
 
   #spawn(line: string): ChildProcess {
     const isHost = hostCommand.test(line)
+    const program = this.programs.get(Number(hostCommand.exec(line)?.[1])) ?? carillonPath
     const connection = isHost ? { CARILLON_TEST_HASTE: 'on' } : { CARILLON_SERVERS: this.servers }
     const child = spawn('sh', ['-ec', `carillon() { exec "$NODE" "$PROGRAM" "$@"; }; ${line}`], {
       cwd: this.#directory,
-      env: { ...inheritedEnvironment(), ...this.variables, ...connection, NODE: process.execPath, PROGRAM: carillonPath },
+      env: { ...inheritedEnvironment(), ...this.variables, ...connection, NODE: process.execPath, PROGRAM: program },
       detached: true,
       // Over the channel, a host notices that this process has ended.
       stdio: ['ignore', 'pipe', 'pipe', isHost ? 'ipc' : 'ignore']

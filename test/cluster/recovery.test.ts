@@ -68,7 +68,6 @@ const lostHosts: Chain = {
     t.match(await site.endsWith(3, 'carillon host --config host-3.yaml'), 'was removed')
     await site.run('rm -r data/host-3')
     await site.launch(3)
-    for (const words of ['join host-3', 'commit --wait']) await site.run(`carillon ${words}`)
     await site.allUp()
     await site.kill(4)
     await shop.work()
@@ -194,7 +193,7 @@ async function runChain(t: Test, chain: Chain): Promise<void> {
       const follow = async (index: number): Promise<string> => {
         unused.delete(blocks[index]!)
         let output = ''
-        for (const line of blocks[index]!.code.split(/\n| && (?=carillon commit)/)) output += await site.run(line)
+        for (const line of blocks[index]!.code.split('\n')) output += await site.run(line)
         return output
       }
       await play({ t, site, shop, firstBackup, follow })

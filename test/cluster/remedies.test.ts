@@ -171,11 +171,14 @@ t.test('a staged successor is lost too → its plan is aborted, and another host
   lose(rig, 'h3')
   await follow(t, rig, 'replace h3 h4')
   lose(rig, 'h4')
-  const [abort, start, ...replacing] = (await advisedAt(rig, 'host_away')).slice(0, 4)
-  t.match(start, /^host --name h5 /)
+  const [abort, start] = await advisedAt(rig, 'host_away')
+  t.match(start, /^host --name h5 .* --replaces h3$/)
   await follow(t, rig, abort!)
-  addNewcomer(rig)
-  await follow(t, rig, ...replacing)
+  rig.cluster.add().replaces = 'h3'
+  rig.cluster.start('h5')
+  rig.wait(20_000)
+  t.same(await advisedAt(rig, 'host_away'), ['remove h4 --wait'], 'no command for h3 while its successor waits')
+  rig.wait(70_000)
   t.same(await advisedAt(rig, 'host_away'), ['remove h4 --wait'])
 })
 

@@ -53,19 +53,24 @@ for (const { mark, zones, weights, seats, owners } of clusters)
     t.strictSame(JSON.parse(readFileSync(path, 'utf8')), JSON.parse(stored))
   })
 
-t.test('cluster.json with a disk’s size, a hold, healToTwo and an outage → they are read, and a save keeps them', async t => {
-  const disk = '{"dataBytes":5,"roomBytes":60,"size":{"bytes":100,"freeBytes":70,"keptBytes":10},"hold":{"uid":1,"plan":0}}'
-  const stored = `{"version":3,"state":{"cluster":{"id":"9e5397f8f0758cd8","partitions":8,"replicas":3,"placement":"teams"},
+t.test(
+  'cluster.json with a disk’s size, a hold, healToTwo, an outage and a succession → they are read, and a save keeps them',
+  async t => {
+    const disk = '{"dataBytes":5,"roomBytes":60,"size":{"bytes":100,"freeBytes":70,"keptBytes":10},"hold":{"uid":1,"plan":0}}'
+    const stored = `{"version":3,"state":{"cluster":{"id":"9e5397f8f0758cd8","partitions":8,"replicas":3,"placement":"teams"},
     "members":[{"name":"a","uid":1,"incarnation":1,"state":"up","standing":"up","dc":"dc1","zone":"zone1","weight":1,"heartbeat":0,
     "threads":1,"http":"","nats":"","route":"","version":"0.6.0+wire.3-21","pid":1,"seen":"","arrived":"","seat":0,
     "healing":{"afterMs":0,"disk":${disk},"toTwo":true,"writeQuorum":3}}],"table":{},
-    "outage":{"uid":2,"incarnation":4,"dataBytes":3}}}`
-  const data = temporaryDirectory(t)
-  writeFileSync(join(data, 'cluster.json'), stored)
-  const state = clusterFileIn(data).load()!
-  t.strictSame(sizeFigures(state.members[0]!.healing!.disk), [100, 70, 10, 1, 0])
-  t.strictSame([state.members[0]!.healing!.toTwo, state.members[0]!.healing!.writeQuorum], [true, 3])
-  t.strictSame(state.outage, { uid: 2, incarnation: 4, dataBytes: 3 })
-  clusterFileIn(data).save(state)
-  t.strictSame(JSON.parse(readFileSync(join(data, 'cluster.json'), 'utf8')), JSON.parse(stored))
-})
+    "outage":{"uid":2,"incarnation":4,"dataBytes":3},
+    "succession":{"name":"b","target":{"uid":2,"incarnation":4},"hasBegun":true,"refusal":"it is running"}}}`
+    const data = temporaryDirectory(t)
+    writeFileSync(join(data, 'cluster.json'), stored)
+    const state = clusterFileIn(data).load()!
+    t.strictSame(sizeFigures(state.members[0]!.healing!.disk), [100, 70, 10, 1, 0])
+    t.strictSame([state.members[0]!.healing!.toTwo, state.members[0]!.healing!.writeQuorum], [true, 3])
+    t.strictSame(state.outage, { uid: 2, incarnation: 4, dataBytes: 3 })
+    t.strictSame(state.succession, { name: 'b', target: { uid: 2, incarnation: 4 }, hasBegun: true, refusal: 'it is running' })
+    clusterFileIn(data).save(state)
+    t.strictSame(JSON.parse(readFileSync(join(data, 'cluster.json'), 'utf8')), JSON.parse(stored))
+  }
+)

@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import type { ChangeOrder, HealingStatus, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
+import type { ChangeOrder, HealingStatus, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
@@ -67,8 +67,13 @@ export class LostHostsRig {
   }
 
   healing(host: string): HealingStatus | undefined {
+    return this.told(host)?.healing
+  }
+
+  /** What a host knows at the moment, saved or not. */
+  told(host: string): Extract<PlanReply, { kind: 'plan-told' }> | undefined {
     const reply = this.#operator.ask(host, replyTo => ({ kind: 'plan', order: { what: 'tell' }, replyTo }))
-    return reply?.kind === 'plan-told' ? reply.healing : undefined
+    return reply?.kind === 'plan-told' ? reply : undefined
   }
 
   /** Commits a plan that takes a few seconds for each change, and returns while the first one runs. */

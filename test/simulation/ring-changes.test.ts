@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: seconds 500
 import t from 'tap'
 import { changeKinds } from '../../simulation/ring-changes/change-kinds.ts'
 import { faultCasesOf, nameOf } from '../../simulation/ring-changes/fault-cases.ts'
@@ -22,6 +22,8 @@ for (const [fault, scope] of [
   ['a replaced host is no longer barred once its successor has lost its disk', 'heal-replace/13/whole/wipe-h4-rest/back-rest'],
   ['a successor begins before it sees the dead host as down, and bars none', 'replace-dead/3/whole/restart-h4-rest/back-rest'],
   ['a removed host spreads its own row alone', 'replace-dead/23/h3,h4/wipe-h1-rest'],
+  ['a join ends without a host whose planned successor is removed', 'overtake-planned/3/h5/remove-h5-rest/back-rest'],
+  ['a join ends without a host that a successor has named', 'overtake-waiting-mixed/13/h3,h4/restart-h3-cut/back-rest'],
   ['a host is healed just as it has left', 'replace/20/whole/heal-h2-rest']
 ] as const)
   t.test(`ring changes, spread: the setting in which ${fault} → no violation`, async t => {

@@ -116,7 +116,7 @@ t.test('room: 4 disks at 70 % of a mark at 80 % → a leave, a weight, a replace
   rig.run(20_000)
   const remove = (ignoresRoom: boolean) =>
     rig.ask('h1', replyTo => ({ kind: 'remove', name: 'h4', order: 'begin', ignoresRoom, replyTo }))
-  fits(t, remove(false), { fault: { ...refused, detail: /carillon replace h4 NEW/ } })
+  fits(t, remove(false), { fault: { ...refused, detail: /--replaces h4/ } })
   t.equal(rig.roles(), 'up up up up waiting')
   t.same(rig.failures(), none)
   fits(t, remove(true), { stands: 'removing' })

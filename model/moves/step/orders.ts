@@ -10,6 +10,7 @@ import {
   begin,
   cancel,
   expelledRow,
+  isSucceeding,
   namesakesOf,
   removedRow,
   restart,
@@ -20,7 +21,7 @@ import {
 } from './transitions.ts'
 
 /*
- * Why a host leads a change: a plan, healing, or an operator's word that a member is dead. The change begins when its order is due,
+ * Why a host leads a change: a plan, healing, its setting `replaces`, or an operator's word that a member is dead. The change begins when its order is due,
  * and is cancelled when the order no longer holds. See decisions 21, 45 and 55.
  */
 
@@ -57,7 +58,11 @@ function withdrawRemoval(draft: Draft): void {
   const isBack = subject.state !== 'down'
   const replaces = roleOf(self) === 'replacing'
   const fields = { member: subject.name, uid: subject.uid }
-  if (isHealing(self)) {
+  if (isSucceeding(self)) {
+    if (!isBack) return
+    cancel(draft, 'replace')
+    draft.log('warn', 'the host that this one was replacing is back, and keeps its place', fields)
+  } else if (isHealing(self)) {
     const plan = duePlanOf(draft)?.plan
     if (!isBack && plan?.by === 'healing' && plan.id === self.planned) return
     cancel(draft, replaces ? 'replace' : 'remove')
@@ -113,10 +118,13 @@ function announceDeathOfReplaced(draft: Draft): void {
 function beginPlanned(draft: Draft): void {
   const { self, members } = draft
   const kept = duePlanOf(draft)
-  if (kept === undefined || kept.plan.isPaused || self.planned === kept.plan.id || isHealing(self)) return
+  if (kept === undefined || kept.plan.isPaused || self.planned === kept.plan.id) return
   const { plan } = kept
   const turn = turnsIn(kept, members).find(({ uid }) => uid === self.uid)
-  if (turn === undefined || progressOf(turn, members, plan) !== 'waiting') return
+  if (turn === undefined) return
+  // If an operator orders the replacement that this host has begun by itself, it starts over as part of the plan.
+  const isAdopted = isSucceeding(self) && plan.by === undefined && turn.kind === 'replace' && turn.replaced === self.replaces
+  if (!isAdopted && (isHealing(self) || progressOf(turn, members, plan) !== 'waiting')) return
   if (turn.kind === 'join' && self.healing?.disk?.hold !== undefined) return
   if (turn.kind === 'weight' && !isFreeToRemove(self)) return
   if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.hostsNeeded) !== undefined)) return
@@ -134,7 +142,7 @@ function updateDeaths(draft: Draft): void {
     const member = draft.row(death.uid)
     if (member !== undefined && death.order !== 'heal') keepOut(draft, member)
     if (member?.state !== 'down' || !draft.support.deaths) return []
-    if (death.order === 'replace' && self.plan?.isCommitted !== true) return []
+    if (death.order === 'replace' && self.plan?.isCommitted !== true && self.removing !== death.uid) return []
     // Another host knew a later row of the dead one.
     return member.incarnation === death.incarnation ? death : { ...death, incarnation: member.incarnation }
   })
@@ -184,7 +192,7 @@ export function declareDead(draft: Draft, subject: Member, order: Exclude<Death[
 
 /** An operator takes that word back. */
 export function revokeDeath(draft: Draft, uid: number): void {
-  if (draft.self.removing === uid) cancel(draft, 'remove')
+  if (draft.self.removing === uid) cancel(draft, isSucceeding(draft.self) ? 'replace' : 'remove')
   else draft.write(withoutDeath(draft.self, uid))
 }
 
@@ -197,6 +205,15 @@ export function heal(draft: Draft, subject: Member, change: StagedChange): void 
   draft.write({ ...self, plan })
   if (change.kind !== 'remove') return
   begin(draft, change, id)
+  listDead(draft, subject, 'heal')
+}
+
+/**
+ * Begins a replacement without a plan, so that it does not wait for one that is in progress. No operator has confirmed that the
+ * subject is off, so it is declared dead as by healing. The change then goes before all others, also at hosts of earlier releases.
+ */
+export function succeed(draft: Draft, subject: Member): void {
+  begin(draft, { kind: 'replace', replaced: subject.uid, isDead: true })
   listDead(draft, subject, 'heal')
 }
 

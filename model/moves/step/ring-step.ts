@@ -27,7 +27,7 @@ import { whyNotTwo } from '../ring-of-two.ts'
 import type { StagedChange } from '../staged-plan.ts'
 import { Draft, type StepInput, type StepOutput } from './draft.ts'
 import { prepareNewcomer } from './newcomer.ts'
-import { beginOrdered, cancelVoid, declareDead, dropObsoletePlan, heal, holdForRoom, revokeDeath } from './orders.ts'
+import { beginOrdered, cancelVoid, declareDead, dropObsoletePlan, heal, holdForRoom, revokeDeath, succeed } from './orders.ts'
 import { begin, cancel, drain, end, namesakesOf, removedRow, renewed, restart, without, withoutRemoval } from './transitions.ts'
 
 /*
@@ -62,6 +62,9 @@ export type RingEvent =
   | { readonly kind: 'revoke-death'; readonly subject: Member }
   /** `judgeHealing` has chosen this host to act. */
   | { readonly kind: 'heal'; readonly subject: Member; readonly change: StagedChange }
+  /** `judgeSuccession` lets this newcomer replace a dead host, or has found that there is none to replace. */
+  | { readonly kind: 'succeed'; readonly subject: Member }
+  | { readonly kind: 'join' }
   /** This newcomer lacks room, or no longer does. `resumes`: it then joins without a plan. */
   | { readonly kind: 'room'; readonly hold: RoomHold | undefined; readonly resumes: boolean }
 
@@ -142,6 +145,10 @@ function takeNote(draft: Draft, event: Exclude<RingEvent, { kind: 'advance' }>):
       return revokeDeath(draft, event.subject.uid)
     case 'heal':
       return heal(draft, event.subject, event.change)
+    case 'succeed':
+      return succeed(draft, event.subject)
+    case 'join':
+      return begin(draft, { kind: 'join' })
     case 'room':
       return holdForRoom(draft, event.hold, event.resumes)
   }

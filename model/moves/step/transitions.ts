@@ -36,6 +36,11 @@ export function roleOf({ state, standing, isWaiting, replaces }: Member): Role {
   return standing !== 'joining' ? standing : isWaiting === true ? 'waiting' : replaces === undefined ? 'joining' : 'replacing'
 }
 
+/** Whether the host replaces another because of its setting `replaces`. All other replacements belong to a plan. */
+export function isSucceeding(self: Member): boolean {
+  return roleOf(self) === 'replacing' && self.planned === undefined
+}
+
 /** Checks a change that a host makes to its own row. */
 export function assertTransition(before: Member, after: Member): void {
   const [from, to] = [roleOf(before), roleOf(after)]
@@ -116,7 +121,8 @@ export function cancel(draft: Draft, kind: Change['kind']): void {
     default:
       draft.write({ ...renewed(without(unplanned, 'replaces', 'removing', 'dead')), isWaiting: true, arrived: '' })
       // No operator has ordered the healing, so the newcomer does what it would do if it arrived now.
-      if (isHealing(self) && !members.some(each => each.asksFirst === true && !isGone(each.state))) begin(draft, { kind: 'join' })
+      if (isHealing(self) && !isSucceeding(self) && !members.some(each => each.asksFirst === true && !isGone(each.state)))
+        begin(draft, { kind: 'join' })
   }
 }
 
@@ -135,12 +141,17 @@ export function end(draft: Draft, { kind, subject, replaced }: Change): void {
       draft.log('info', 'this host has taken its place on the ring', fields)
       return resumeLeave(draft, former)
     }
-    case 'replace':
-      draft.write(withStanding(inPlaceOf(row, replaced!), 'up'))
+    case 'replace': {
+      // An operator has named the host, so it must not join again as it would after healing.
+      const dead = (self.dead ?? []).map(death =>
+        isSucceeding(self) && death.uid === self.replaces ? { ...death, order: 'replace' as const } : death
+      )
+      draft.write(withStanding(inPlaceOf(withDeaths(row, dead), replaced!), 'up'))
       return draft.log('info', 'this host has replaced another', {
         replaced: replaced!.name,
         isDead: self.removing !== undefined
       })
+    }
     case 'leave':
       return drain(draft, 'this host has given up its place on the ring, and is handing over the data that it keeps for others')
     case 'weight':

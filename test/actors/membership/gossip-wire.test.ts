@@ -3,7 +3,7 @@ import type { SwimMessage } from '../../../actors/membership/gossip-protocol.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
-import { deathOrders, hostStates, type Member, type Standing } from '../../../model/membership/membership.ts'
+import { deathOrders, hostStates, type Member, type Standing, successionStages } from '../../../model/membership/membership.ts'
 import fc from '../../properties.ts'
 
 const codec = codecRegistry(wireCodecs)
@@ -62,6 +62,7 @@ const member = fc.record(
         afterMs: fc.nat(),
         toTwo: fc.constant(true),
         writeQuorum: fc.nat(7),
+        succession: fc.record({ of: fc.string(), stage: fc.constantFrom(...successionStages), text: fc.string() }),
         postponement: fc.record({ id: fc.nat(), ms: fc.nat() }),
         disk: fc.oneof(
           fc.record({ dataBytes: fc.maxSafeNat(), roomBytes: fc.maxSafeNat() }),
