@@ -319,6 +319,8 @@ function publish(state: KeeperState, unmarked: RingView, context: KeeperContext)
 function warnIfBlocked(before: RingView | undefined, now: RingView, { resources, log }: KeeperContext): void {
   const [earlier, text] = [before, now].map(view => {
     const self = view?.hosts.find(({ uid }) => uid === resources.self.uid)
+    // A successor is a spare for a moment, before its first round says what it waits for.
+    if (self?.isWaiting === true && resources.replaces !== undefined) return undefined
     return view && self && blockedJoinText(view, self)
   })
   if (text !== undefined && text !== earlier) log.warn({}, text)

@@ -15,6 +15,10 @@ export function blockedJoinText({ hosts, pace }: Pick<RingView, 'hosts' | 'pace'
   if (first === undefined) return undefined
   const { name, uid, zone } = newcomer
   const blocked = `${name} cannot join while ${dead.map(each => each.name).join(', ')} ${dead.length === 1 ? 'is' : 'are'} down`
+  const heir = hosts.find(
+    ({ state, succession }) => state === 'joining' && succession?.of === first.name && succession.stage !== 'refused'
+  )
+  if (dead.length === 1 && heir !== undefined) return `${blocked}: it continues once ${heir.name} has taken that place`
   const isFree = !hosts.some(({ successor }) => successor === uid)
   if (dead.length > 1 || first.standing !== 'up' || first.zone !== zone || !isFree) return `${blocked}: run carillon doctor`
   // A plan in progress waits for the dead host too, and takes no further change.

@@ -2,7 +2,7 @@ import { durationText, listed } from '../../api/wording.ts'
 import { type Advice, adviceOf, type Way, way } from '../../model/remedy.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
-import { absentNames, awayNames, hasStopped, hostCountText, isPresent } from '../../ops/cluster/host-states.ts'
+import { absentNames, awayNames, hasStopped, hostCountText, isPresent, successionOf } from '../../ops/cluster/host-states.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -169,6 +169,7 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
     ['host_unready', actors],
     ['actor_crashing', actors],
     ['host_moving', ['#/moves', 'Show its progress']],
+    ['host_replacing', ['#/moves', 'Show its progress']],
     ['move_lacks_room', ['#/moves', 'Show the move']],
     ['host_waiting', [`#/moves?change=join&host=${host}`, 'Stage its join']]
   ])
@@ -210,11 +211,12 @@ function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonl
   }
 }
 
-/** A former identity goes by itself, and a host that is being healed cannot be replaced. */
+/** A former identity goes by itself, and a host that is being healed or has a successor cannot be replaced. */
 function replacingLink(cluster: ClusterShown, name: string | null): { link?: Link } {
   const host = cluster.hosts.find(each => each.name === name)
   const isHealed = cluster.healing?.host === name && cluster.healing.state === 'under way'
   if (host?.state !== 'down' || host.successor !== undefined || isHealed) return {}
+  if (successionOf(cluster, host.name) !== undefined) return {}
   const text = mayRemove(cluster, host) ? 'Replace or remove it' : 'Replace it'
   return { link: [`#/moves?change=replace&host=${encodeURIComponent(host.name)}`, text] }
 }

@@ -1,5 +1,5 @@
 const name = String.raw`[\w-]+(?:[.:]+[\w-]+)*`
-const flag = `--(?:(?:bucket|datacenter|dc|expires|host|level|name|newcomers|state|zone) ${name}|join ${name}(?:,${name})*|prefix '[^' ]+'|[a-z][a-z-]*)`
+const flag = `--(?:(?:add|bucket|datacenter|dc|expires|host|level|names?|newcomers|replaces|state|zones?) ${name}|join ${name}(?:,${name})*|prefix '[^' ]+'|[a-z][a-z-]*)`
 /** A command's own words, with the host or bucket that it always takes. */
 const verb = `weight ${name} ${name}|replace ${name} ${name}|(?:join|remove|postpone|bucket set|groups skip|groups remove|user change) (?!--)${name}|(?:jobs|groups) (?:retry|cancel|repair|skip|remove)|config check|user list|[a-z]+`
 const command = String.raw`\bcarillon (?:${verb})(?: (?:${flag}|[A-Z]{2,}\b|\w+=\w+))*`

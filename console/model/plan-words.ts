@@ -66,6 +66,18 @@ export function moveWaits({ hosts, plan, health }: ClusterShown, { moves, blocke
   return waits.flatMap(text => (text === false ? [] : visible(text)))
 }
 
+/** What successors are doing or waiting for, and the joins that continue after the current change, as sentences. */
+export function moveNotes({ hosts, health }: ClusterShown, { moves }: MovesShown): string[] {
+  const successions = health.reasons.filter(({ code }) => code === 'host_replacing')
+  const dc = hosts.find(({ name }) => name === moves[0]?.host)?.dc
+  const later = hosts
+    .filter(host => host.dc === dc && host.state === 'joining' && host.waiting !== true)
+    .map(({ name }) => name)
+    .filter(name => ![...moves, ...successions].some(({ host }) => host === name))
+  const queue = later.length === 0 ? [] : [`${listed(later)} will join after this change`]
+  return [...successions.map(({ detail }) => detail), ...queue].map(text => `${visible(text)}.`)
+}
+
 export interface JoinEstimate {
   /** Partition replicas that the new host would take. */
   readonly replicas: number

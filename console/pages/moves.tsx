@@ -1,8 +1,9 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { costOfRemoval, mayRemove, zoneCostOf } from '../../ops/cluster/host-remedies.ts'
+import { successionOf } from '../../ops/cluster/host-states.ts'
 import type { HealingShown, PlanShown } from '../../ops/plans/plan.ts'
-import { healingWords, moveWaits } from '../model/plan-words.ts'
+import { healingWords, moveNotes, moveWaits } from '../model/plan-words.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, oneLine, visible } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
@@ -30,12 +31,13 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
   const moving = useMoves()
   if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
   const shown = plan.value?.plan ?? null
-  const isWaiting = moveWaits(cluster.value, moving).length > 0
+  const isMoving = moving.moves.length > 0 && moveWaits(cluster.value, moving).length === 0
+  const isWaiting = [...moveWaits(cluster.value, moving), ...moveNotes(cluster.value, moving)].length > 0
   return (
     <>
       <h1>Moves and repair</h1>
-      {(isWaiting || moving.moves.length > 0) && (
-        <Card title={isWaiting ? 'Waiting to move' : 'Moving now'}>
+      {(isMoving || isWaiting) && (
+        <Card title={isMoving ? 'Moving now' : 'Waiting to move'}>
           <MoveProgress cluster={cluster.value} moving={moving} />
         </Card>
       )}
@@ -94,7 +96,8 @@ function Healing({ healing }: { readonly healing: HealingShown }) {
 function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
   const healed = cluster.healing?.state === 'under way' ? cluster.healing.host : undefined
   const down = cluster.hosts.filter(
-    ({ name, state, successor }) => state === 'down' && successor === undefined && name !== healed
+    ({ name, state, successor }) =>
+      state === 'down' && successor === undefined && name !== healed && successionOf(cluster, name) === undefined
   )
   if (down.length === 0) return null
   const needed = down.filter(host => !mayRemove(cluster, host)).map(({ name }) => oneLine(name, 64))
@@ -103,8 +106,7 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
       <p>If a host returns, it catches up by itself. Replace or remove it only if it is gone for good.</p>
       {needed.length > 0 && (
         <p>
-          Too few hosts would remain without {listed(needed)}. Start a new host in the same zone with <code>--join</code> and{' '}
-          <code>--replaces NAME</code>. It then takes that host’s place by itself.
+          Too few hosts would remain without {listed(needed)}. The <a href="#/">overview</a> has the commands for a replacement.
         </p>
       )}
       <div class="buttons">

@@ -109,6 +109,11 @@ function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'non
     return ['bad', `${state}, overloaded`]
   if (state === 'up' && host.ready === false)
     return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
+  const [succession] = cluster.health.reasons.flatMap(reason => (reason.host === host.name && 'replaces' in reason ? reason : []))
+  if (succession !== undefined) {
+    const stage = succession.code === 'successor_refused' ? 'will not replace' : 'replaces'
+    return ['warn', `${state}, ${stage} ${oneLine(succession.replaces ?? '', 64)}`]
+  }
   if (state === 'joining' && has('join_blocked')) return ['warn', 'joining, blocked']
   if (state === 'up') return ['good', state]
   if (state === 'spare' || state === 'left' || state === 'removed') return ['none', state]

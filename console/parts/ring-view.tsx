@@ -4,7 +4,7 @@ import type { ClusterShown, PlaceShown, RingShown } from '../../ops/cluster/clus
 import { placementText } from '../../ops/cluster/mates-text.ts'
 import type { MovesShown } from '../../ops/plans/moves.ts'
 import { encodedKey } from '../model/key-name.ts'
-import { moveWaits } from '../model/plan-words.ts'
+import { moveNotes, moveWaits } from '../model/plan-words.ts'
 import { firstPlace, mayUse } from '../model/rights.ts'
 import { movesText, reachableHosts, ringFacts } from '../model/ring-layout.ts'
 import { oneLine } from '../model/text.ts'
@@ -15,7 +15,7 @@ import { hashOfKey } from '../route.ts'
 import { Card } from './card.tsx'
 import { HostName, HostNames, useHostColour } from './host-name.tsx'
 import { MatesView } from './mates-view.tsx'
-import { Badge, Failure, PollNote } from './notes.tsx'
+import { Badge, Failure, PollNote, WithCode } from './notes.tsx'
 import { Ring } from './ring.tsx'
 import { useFirstOf } from './table.tsx'
 
@@ -45,6 +45,11 @@ export function MoveProgress({ cluster, moving }: { readonly cluster: ClusterSho
       {moveWaits(cluster, moving).map(text => (
         <p key={text}>
           <Badge level="warn">waiting</Badge> {text}
+        </p>
+      ))}
+      {moveNotes(cluster, moving).map(text => (
+        <p key={text}>
+          <WithCode text={text} />
         </p>
       ))}
       {moves.length > 0 && (

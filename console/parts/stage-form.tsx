@@ -96,7 +96,8 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
 function NoneWaiting() {
   return (
     <p>
-      No host is waiting. Start the new one with <code>--newcomers wait</code> and <code>--join</code>, then come back.
+      No host is waiting. Start the new one with <code>--newcomers wait</code> and <code>--join</code>, then come back. To replace
+      a host that is down, follow the commands in the <a href="#/">overview</a> instead.
     </p>
   )
 }

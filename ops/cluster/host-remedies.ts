@@ -11,11 +11,14 @@ export interface HostOutline {
   readonly successor?: string
   readonly waiting?: true
   readonly route?: string
+  readonly http?: string
+  readonly wire?: { readonly most: number }
 }
 
 /** The members of `ClusterShown` that remedies depend on. */
 export interface ClusterOutline extends Outlook {
   readonly hosts: readonly HostOutline[]
+  readonly wire?: number | null
   readonly hosts_needed?: number
   readonly removed?: readonly string[]
   readonly health?: {

@@ -56,6 +56,11 @@ export function isHeld({ health }: Reasoned, name: string): boolean {
   return reasons.some(({ code, host }) => host === name && codes.includes(code))
 }
 
+/** The reason of the successor that is replacing a dead host, or is waiting to do so. */
+export function successionOf({ health }: Reasoned, dead: string) {
+  return health?.reasons.find(({ code, replaces }) => code === 'host_replacing' && replaces === dead)
+}
+
 /** Whether a newcomer waits on purpose, until a plan or healing needs it. */
 export function isSpare({ name, state, waiting }: HostOutline, cluster: Reasoned): boolean {
   return state === 'joining' && waiting === true && !isHeld(cluster, name)

@@ -3,14 +3,14 @@ import { counted, durationText, listed } from '../../api/wording.ts'
 import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
+import { wireOfSuccessors } from '../../model/wire-version.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline, zoneCostOf } from '../cluster/host-remedies.ts'
-import { absentNames, hasStopped, isHeld, isSpare } from '../cluster/host-states.ts'
+import { absentNames, hasStopped, isHeld, isSpare, successionOf } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
 
 /** One address is enough for a join. The others help if that host fails meanwhile. */
 const routesMax = 3
-const onNewMachine = 'on a new machine, set up as in docs/recovery.md#replace-a-host'
 
 /** What the commands call a host, its zone and its successor. With placeholders, several hosts can share their ways. */
 interface Called {
@@ -28,7 +28,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
   const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
-  const succession = cluster.health?.reasons.find(reason => reason.code === 'host_replacing' && reason.replaces === host.name)
+  const succession = successionOf(cluster, host.name)
   if (succession !== undefined) return `start it again, or let its successor take over: ${succession.detail}`
   const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called)]
   return [
@@ -86,14 +86,34 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const abort = staged === undefined ? [] : ['carillon abort']
   const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is away too`}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
-  const start = `${hostCommand(cluster, successor, zone, host.dc)} --replaces ${name}`
+  const isNamed = knowsSuccessors(cluster)
+  const start = hostCommand(
+    cluster,
+    { name: successor, zone, dc: host.dc, ...(isNamed && { replaces: name }) },
+    absent.length > 1 || !isNamed
+  )
+  const text = `replace it with a new host${setUpText(cluster, 'recovery.md#replace-a-host')}`
   // If several hosts are down, writes may be lost, so a successor does not begin by itself.
-  if (absent.length > 1) {
-    const text = `replace it. Run the host command ${onNewMachine}, and continue once that host has started${caveat}`
-    return [way(text, ...abort, start, ...commands)]
-  }
-  const text = `replace it. Run the host command ${onNewMachine}. That host begins by itself after a minute${staged === undefined ? '' : caveat}`
-  return [way(text, ...abort, start)]
+  if (absent.length > 1 || !isNamed)
+    return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
+  const release = (cluster.wire ?? 0) < wireOfSuccessors ? '. Give it the newest release in the cluster, and follow its log' : ''
+  return [way(`${text}. It takes over by itself after a minute${release}${staged === undefined ? '' : caveat}`, ...abort, start)]
+}
+
+/** Whether the operator has a release with the setting `replaces`. Such a successor also works beside older hosts. */
+function knowsSuccessors({ hosts }: ClusterOutline): boolean {
+  return hosts.some(({ wire }) => (wire?.most ?? 0) >= wireOfSuccessors)
+}
+
+/** For a newcomer whose join waits for hosts that are down. Their own findings have the commands. */
+export function unblockingText(cluster: ClusterOutline, newcomer: string | null): string {
+  const dc = cluster.hosts.find(({ name }) => name === newcomer)?.dc
+  const [dead, other] = absentNames(cluster.hosts.filter(host => host.dc === dc && host.partitions > 0))
+  if (dead === undefined || other !== undefined) return 'start the hosts that are down, or replace or remove them'
+  const succession = successionOf(cluster, dead)
+  if (succession !== undefined) return `the join continues by itself once ${succession.host} has replaced ${dead}`
+  const how = knowsSuccessors(cluster) ? `: a new host with --replaces ${dead} goes before this join` : ''
+  return `start ${dead} again. If it will never return, remove or replace it${how}`
 }
 
 function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }: Called): Way[] {
@@ -131,7 +151,7 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
         ? `start ${without.length > 1 ? 'one of ' : ''}${listed(without)} again: it sets its old data aside, and joins by itself`
         : `remove what holds the join of ${held.name} back, as carillon doctor describes`
     ),
-    way(`or start a third host ${onNewMachine}`, hostCommand(cluster, name, isOneZone ? zone : 'ZONE', dc))
+    way(`or add a third host${setUpText(cluster)}`, hostCommand(cluster, { name, zone: isOneZone ? zone : 'ZONE', dc }))
   ]
 }
 
@@ -139,7 +159,10 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
 export function zoneWay(cluster: ClusterOutline, { name, dc, zone }: HostOutline, skipped: number): Way {
   const spare = newcomersIn(cluster, dc).find(each => each.zone === zone && isSpare(each, cluster))
   if (spare === undefined)
-    return way(`add a host to zone ${zone}, ${onNewMachine}`, hostCommand(cluster, freeName(cluster, name, skipped), zone, dc))
+    return way(
+      `add a host to zone ${zone}${setUpText(cluster)}`,
+      hostCommand(cluster, { name: freeName(cluster, name, skipped), zone, dc })
+    )
   const text = `let ${spare.name} join zone ${zone}, if you can do without that spare${planCaveat(cluster)}`
   return way(text, `carillon join ${spare.name}`, 'carillon commit --wait')
 }
@@ -152,8 +175,8 @@ export function addingWay(cluster: ClusterOutline, owner: string | undefined, mi
   const zone = cluster.hosts.every(host => host.dc !== like.dc || host.zone === like.zone) ? like.zone : 'ZONE'
   const names = Array.from({ length: missing }, (_, at) => freeName(cluster, like.name, at))
   return way(
-    `${text}${missing > 1 ? ', each' : ''} ${onNewMachine}`,
-    ...names.map(name => hostCommand(cluster, name, zone, like.dc))
+    `${text}${missing > 1 ? ', with one command for each' : ''}${setUpText(cluster)}`,
+    ...names.map(name => hostCommand(cluster, { name, zone, dc: like.dc }))
   )
 }
 
@@ -166,14 +189,37 @@ function newcomersIn({ hosts }: ClusterOutline, dc: string): HostOutline[] {
   return hosts.filter(host => host.dc === dc && host.state === 'joining' && !hosts.some(each => each.successor === host.name))
 }
 
-/** Without `--join`, a new host would found a cluster of its own. */
-function hostCommand({ hosts }: ClusterOutline, name: string, zone: string, dc: string): string {
+interface NewHost extends Pick<HostOutline, 'name' | 'zone' | 'dc'> {
+  readonly replaces?: string
+}
+
+/** With TLS, a new host needs secrets and a certificate, so flags are not enough. */
+function isSecured({ hosts }: ClusterOutline): boolean {
+  return hosts.some(({ http }) => http?.startsWith('https:') === true)
+}
+
+/** What to do with the command of `hostCommand`. @param page of the manual */
+function setUpText(
+  cluster: ClusterOutline,
+  page = isSecured(cluster) ? 'growing.md#prepare-a-secured-host' : 'growing.md#add-a-host'
+): string {
+  return isSecured(cluster)
+    ? `. Prepare its folder in DIR, the directory of the cluster’s set-up. Then start it from that folder on a new machine (see docs/${page})`
+    : `. Start it on a new machine, with the settings of the other hosts (see docs/${page})`
+}
+
+/** Prepares or starts a host. Without `--join`, it would found a cluster. @param isNameUsed whether later commands need its name */
+function hostCommand(cluster: ClusterOutline, { name, zone, dc, replaces }: NewHost, isNameUsed = false): string {
+  const { hosts } = cluster
+  const succession = replaces === undefined ? '' : ` --replaces ${replaces}`
+  if (isSecured(cluster))
+    return `carillon init DIR --add ADDRESS${succession || ` --zones ${zone}`}${isNameUsed ? ` --names ${name}` : ''}`
   const routes = hosts.flatMap(host => (host.dc === dc && host.state === 'up' && host.route ? host.route : []))
   // A host that uses the operator's NATS servers has no port for routes.
   const list = routes.some(route => route.endsWith(':0')) ? 'bus' : routes.slice(0, routesMax).join() || 'ADDRESS:PORT'
   // Shells expand the brackets of an IPv6 address.
   const join = list.includes('[') ? `'${list}'` : list
-  return `carillon host --name ${name} --zone ${zone} --join ${join}${hosts.some(host => host.dc !== dc) ? ` --dc ${dc}` : ''}`
+  return `carillon host --name ${name} --zone ${zone} --join ${join}${hosts.some(host => host.dc !== dc) ? ` --dc ${dc}` : ''}${succession}`
 }
 
 /**

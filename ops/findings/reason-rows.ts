@@ -9,7 +9,7 @@ import { absentNames, awayNames, isUp } from '../cluster/host-states.ts'
 import type { Strain } from '../../actors/membership/host-protocol.ts'
 import { type GroupPause, pauseRemedy, pauseText } from '../groups/pause-words.ts'
 import { reasonRow } from './health-row.ts'
-import { awayWays, thirdHostWays } from './host-ways.ts'
+import { awayWays, thirdHostWays, unblockingText } from './host-ways.ts'
 import { fullDiskPage, outageRemedy } from './machine-rows.ts'
 
 const roomPage = 'docs/growing.md#room-on-the-disks'
@@ -268,7 +268,7 @@ export const reasonRows = {
     holdsStop: true,
     detail: () => 'cannot join while another host is down',
     cause: 'a change of the ring needs all of its hosts',
-    remedy: 'start the host that is down, or replace or remove it',
+    remedy: ({ host }, cluster) => unblockingText(cluster, host),
     causedBy: allAway
   })
 }

@@ -7,10 +7,11 @@ import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
 import { localFacts } from '../../cli/doctor/local-machine.ts'
 import { reportOf } from '../../cli/doctor/report.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
+import { wireOfSuccessors } from '../../model/wire-version.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
-import { reasonOf } from '../../ops/findings/health-table.ts'
+import { type HealthReason, reasonOf } from '../../ops/findings/health-table.ts'
 import { fits } from '../patterns.ts'
 import { oneHostDown, stopHosts, TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -33,7 +34,13 @@ const local: LocalFacts = { machine, addressBytesNeeded: gb, ports: [], natsServ
 
 function hostOf(name: string, changes: Partial<HostShown> = {}): HostShown {
   const shown = { uid: 1, incarnation: 1, state: 'up', dc: 'dc1', zone: 'zone1', weight: 1, pid: 1, http: `http://${name}:7070` }
-  const rest = { nats: `nats://${name}:7420`, partitions: 8, version: '1.0.0', wire: { least: 1, most: 2 }, ready: true }
+  const rest = {
+    nats: `nats://${name}:7420`,
+    partitions: 8,
+    version: '1.0.0',
+    wire: { least: 1, most: wireOfSuccessors },
+    ready: true
+  }
   return { name, ...shown, ...rest, clock_offset_ms: 3, clock_error_ms: 2, ...changes }
 }
 
@@ -410,6 +417,33 @@ t.test('doctor: a host is down → the command for its successor joins this clus
   ])
 })
 
+t.test('doctor: a host is down in a secured cluster, or among older hosts → the steps that work there', async t => {
+  const wayWith = (all: Partial<HostShown>, wire: number) => {
+    const hosts = { a: all, b: { ...all, state: 'down' }, c: all, d: all }
+    return findingIn(clusterWith({ hosts, wire }), 'host_away')!.ways![1]!
+  }
+  const [secured, older] = [{ http: 'https://a' }, { wire: { least: 3, most: wireOfSuccessors - 1 }, route: 'a:1' }]
+  const byHand = ['carillon replace b b-2', 'carillon commit --wait']
+  t.same(wayWith(secured, wireOfSuccessors).commands, ['carillon init DIR --add ADDRESS --replaces b'])
+  t.notMatch(wayWith({}, wireOfSuccessors).text, 'release')
+  fits(t, wayWith({}, wireOfSuccessors - 1), { text: /newest release/, commands: [/--replaces b$/] })
+  t.same(wayWith(older, wireOfSuccessors - 1).commands, ['carillon host --name b-2 --zone zone1 --join a:1,a:1,a:1', ...byHand])
+  t.same(wayWith({ ...older, ...secured }, wireOfSuccessors - 1).commands, [
+    'carillon init DIR --add ADDRESS --zones zone1 --names b-2',
+    ...byHand
+  ])
+})
+
+t.test('doctor: a join is blocked → the remedy advises a successor, or names the one that is there', async t => {
+  const remedyWith = (...reasons: HealthReason[]) => {
+    const facts = clusterWith({ hosts: { b: { state: 'down' }, d: { state: 'joining', partitions: 0 } } })
+    const health = { healthy: false, reasons: [reasonOf('join_blocked', 'd', {}), ...reasons] }
+    return findingIn({ ...facts, about: { ...facts.about, health } }, 'join_blocked')!.remedy
+  }
+  t.match(remedyWith(), /^start b again.* --replaces b goes before this join$/)
+  t.match(remedyWith(reasonOf('host_replacing', 'e', { replaces: 'b', progress: 'is replacing b' })), /once e has replaced b$/)
+})
+
 t.test('doctor: the successor in a staged plan is suspect, or down → commit; only if it is down, abort', async t => {
   const commandsWith = (state: 'suspect' | 'down') => {
     const facts = clusterWith({ hosts: { b: { state: 'down' }, d: { state, waiting: true, partitions: 0 } } })
@@ -504,7 +538,7 @@ t.test('doctor: healing is hours or days away → the time in two units, and a p
     const healing = { state: 'postponed', host: 'b', seconds_left: left, seconds_postponed: left, detail: 'b goes' } as const
     const { ways } = findingIn({ ...facts, about: { ...facts.about, healing } }, 'host_away')!
     fits(t, ways![1], { text, commands: [`carillon postpone ${time}`] })
-    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*begins by itself/)
+    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*takes over by itself/)
   }
 })
 

@@ -5,6 +5,7 @@ import { diskConcerns } from '../../console/model/host-figures.ts'
 import { reachConcerns } from '../../console/model/reach-table.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import { remedyIn, waysIn } from '../../model/remedy.ts'
+import { wireRange } from '../../model/wire-version.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { roomReasons } from '../../ops/cluster/cluster-health.ts'
 import { absentNames } from '../../ops/cluster/host-states.ts'
@@ -54,7 +55,8 @@ function factsOf(trouble: Trouble): ClusterFacts {
     http: 'http://localhost',
     nats: '',
     partitions: 3,
-    version: '1.0.0'
+    version: '1.0.0',
+    wire: wireRange
   }
   const checked = { reached: true, unreachable: [], restarted: [], hints: [], limited: 0 }
   return {

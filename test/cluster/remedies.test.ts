@@ -8,7 +8,9 @@ import { codeParts } from '../../console/model/code-parts.ts'
 import { PermanentFailure } from '../../index.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
 import { overruledSettings } from '../../model/kept-settings.ts'
+import { wireOfSuccessors } from '../../model/wire-version.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
+import type { HostShown } from '../../ops/cluster/cluster.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { reasonFindings, reasonOf } from '../../ops/findings/health-table.ts'
@@ -36,11 +38,11 @@ function advised(findings: readonly Pick<Finding, 'code' | 'ways'>[], code: stri
   return parts.filter(isCommand).map(command => command.replace('carillon ', ''))
 }
 
-async function advisedAt(rig: JobRig, code: string): Promise<string[]> {
+async function advisedAt(rig: JobRig, code: string, changes: Partial<HostShown> = {}): Promise<string[]> {
   const about = await rig.admin('h1', 'cluster', {})
   const [ring, checkup] = [await rig.admin('h1', 'ring', {}), await rig.admin('h1', 'checkup', {})]
   // Without addresses, simulated hosts would pass for an embedded store.
-  const hosts = about.hosts.map(host => ({ ...host, nats: host.name }))
+  const hosts = about.hosts.map(host => ({ ...host, nats: host.name, ...changes }))
   return advised(clusterFindings({ about: { ...about, hosts }, ring, checkup, reach: undefined }, [], rig.clock.wallMs()), code)
 }
 
@@ -228,6 +230,35 @@ t.test('healing is overdue, and lacks a newcomer → it does not get ahead of th
     else await follow(t, rig, line)
   }
   t.same(await advisedAt(rig, 'host_away'), [])
+})
+
+t.test('a host is lost among older hosts → a plain newcomer replaces it as advised', async t => {
+  const rig = new JobRig(11)
+  lose(rig, 'h3')
+  const about = await rig.admin('h1', 'cluster', {})
+  const hosts = about.hosts.map(host => ({ ...host, wire: { least: 3, most: wireOfSuccessors - 1 } }))
+  const findings = reasonFindings(reasonOf('host_away', 'h3', { state: 'down' }), { ...about, hosts })
+  const [start, ...others] = advised(findings, 'host_away').slice(0, -1)
+  t.match(start, /^host --name h4 --zone \S+ --join \S+$/)
+  rig.cluster.start(rig.cluster.add().name)
+  rig.wait(20_000)
+  await follow(t, rig, ...others)
+  t.same(await advisedAt(rig, 'host_away'), [])
+})
+
+t.test('a secured cluster lacks a host, or has lost one → its folder is prepared as advised', async t => {
+  const rig = await new JobRig(12).setUp()
+  await follow(t, rig, 'bucket set wide n=4')
+  const directory = `${temporaryDirectory(t)}/cluster`
+  await follow(t, undefined, `init ${directory} --hosts h1.invalid,h2.invalid,h3.invalid`)
+  const prepare = async (code: string, address: string): Promise<void> => {
+    const [line] = await advisedAt(rig, code, { http: 'https://h' })
+    await follow(t, undefined, line!.replace('DIR', directory).replace('ADDRESS', address))
+  }
+  await prepare('bucket_replicas', 'h4.invalid')
+  lose(rig, 'h3')
+  await prepare('host_away', 'h5.invalid')
+  t.match(readFileSync(`${directory}/h5/carillon.yaml`, 'utf8'), /^replaces: "?h3/m)
 })
 
 t.test('the removal of a datacenter has stopped half-way → it is completed', async t => {

@@ -9,6 +9,7 @@ t.test('sentences of findings → whole commands and names are code, and the tex
     'Run `carillon bucket set NAME n=3` for each bucket.',
     'Run `carillon remove --datacenter dc2` again.',
     'Start it with `--newcomers wait`, then run `carillon replace h1 NEW` and `carillon commit`.',
+    'Run `carillon init DIR --add ADDRESS --zones b --names h4`, or start it with `--replaces h1`.',
     'Give up with `carillon groups skip`; `carillon groups` names the keys.',
     'At least 1,000 jobs of `jobs` are parked',
     'The group `of` of `group` with the prefix carillon stop is failing on 1 key',

@@ -3,7 +3,7 @@ import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { stateWord } from '../../ops/cluster/host-states.ts'
 import { coloursOf } from '../../console/model/host-colours.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
-import { changeWords, joinEstimate, marginWords, moveWaits, zonesIn } from '../../console/model/plan-words.ts'
+import { changeWords, joinEstimate, marginWords, moveNotes, moveWaits, zonesIn } from '../../console/model/plan-words.ts'
 import { notableWork, waitWords, workSentence, workWords } from '../../console/model/work-words.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { ringOf } from '../../model/ring/ring.ts'
@@ -79,6 +79,18 @@ t.test('a change cannot end → what it waits for', async t => {
   t.same(waitsOf([{ code: 'move_lacks_room', host: 'new' }]), ['The change waits for free space on new.'])
   t.same(waitsOf([], {}, { state: 'paused' }), ['The plan is paused.'])
   t.same([waitsOf([]), waitsOf(blocked('spare'), { moves: [] })], [[], []])
+})
+
+t.test('a successor waits or takes over → its sentence, and the joins that come after it', async t => {
+  const hosts = ['heir', 'new', 'spare'].map(name => ({ name, dc: 'x', state: 'joining', waiting: name === 'spare' }))
+  const notesOf = (detail: string, ...gainers: string[]) =>
+    moveNotes({ hosts, health: { reasons: [{ code: 'host_replacing', host: 'heir', detail }] } } as unknown as ClusterShown, {
+      moves: gainers.map(host => ({ partition: 0, host, copied: false })),
+      bytes: 0
+    })
+  t.same(notesOf('heir is waiting to replace a', 'new'), ['heir is waiting to replace a.'])
+  t.same(notesOf('heir is waiting to replace a'), ['heir is waiting to replace a.'])
+  t.same(notesOf('heir is replacing a', 'heir'), ['heir is replacing a.', 'new will join after this change.'])
 })
 
 t.test('a newcomer → a spare if it waits on purpose', async t => {
