@@ -93,8 +93,9 @@ export function serveArrived(state: State, context: DoorContext): void {
   for (const incoming of admitted.splice(0))
     if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
   const nowMs = context.recently()
+  const patienceMs = waiting.newest === undefined ? 0 : timeoutMsOf(state, waiting.newest) / 2
   while (waiting.size > 0 && started < listMax) {
-    const caller = waiting.next(!canServeAll(state, nowMs))!
+    const caller = waiting.next(!canServeAll(state, patienceMs, nowMs))!
     if (refuseFirst(state, caller, nowMs, context)) continue
     if (inFlightOf(state) >= state.intake.limitAt(nowMs, waiting.oldest!.startedMs)) break
     const incoming = waiting.take(caller)
@@ -110,11 +111,17 @@ export function serveArrived(state: State, context: DoorContext): void {
   if (started >= listMax) wake(state, context)
 }
 
-/** Whether all that waits would begin in time in order of arrival. Turns would then only make a burst late. */
-function canServeAll(state: State, nowMs: number): boolean {
+/** Whether even the newest request would begin in time in order of arrival. Turns would then only make a burst late. */
+function canServeAll(state: State, patienceMs: number, nowMs: number): boolean {
   if (isOverloaded(state, nowMs)) return false
-  const waitedMs = nowMs - state.waiting.oldest!.startedMs
-  return waitedMs < limits.admissionBurstMs || state.waiting.emptyInMs(waitedMs) < state.args.requestTimeoutMs / 2
+  const { waiting } = state
+  const waitedMs = nowMs - waiting.oldest!.startedMs
+  return waitedMs < limits.admissionBurstMs || waiting.emptyInMs(waitedMs) < patienceMs
+}
+
+function timeoutMsOf({ args }: State, { about, headers }: Incoming): number {
+  const given = headers === undefined ? undefined : givenBy(headers, about!.operation)
+  return (given === undefined || isFault(given) ? 0 : given.options.timeoutMs) || args.requestTimeoutMs
 }
 
 /** Called at each tick, since a heavy caller's requests must not wait for its turn only to be refused. */
@@ -131,14 +138,12 @@ function refuseFirst(state: State, caller: CallerQueue<Incoming>, nowMs: number,
 }
 
 function mayWait(state: State, caller: CallerQueue<Incoming>, nowMs: number): boolean {
-  const { about, headers, startedMs } = caller.first!.item
+  const incoming = caller.first!.item
   const admission = admissionOf(state, caller)
-  const waitedMs = nowMs - startedMs
+  const waitedMs = nowMs - incoming.startedMs
   // The request's own timeout matters only in a long burst.
   if (waitedMs < limits.admissionTargetMs || admission.isAlert(nowMs)) return admission.takes(waitedMs, nowMs)
-  const given = headers === undefined ? undefined : givenBy(headers, about!.operation)
-  const timeoutMs = (given === undefined || isFault(given) ? 0 : given.options.timeoutMs) || state.args.requestTimeoutMs
-  const leftMs = timeoutMs - waitedMs
+  const leftMs = timeoutMsOf(state, incoming) - waitedMs
   // A burst may wait for half of its timeout. The time in which other callers passed it is added, up to another quarter.
   const passedMs = waitedMs * state.waiting.passedShare(caller)
   return admission.takes(waitedMs, nowMs, leftMs + 2 * Math.min(passedMs, leftMs))

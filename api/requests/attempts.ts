@@ -20,7 +20,7 @@ import {
   identifyFailure,
   noRoom,
   notTaken,
-  overtaken,
+  overtakenFault,
   ownDoubt,
   type Request,
   unanswered,
@@ -372,7 +372,7 @@ export class Attempts {
   /** @returns false if that has to wait: the program was blocked, and `#resumed` is about to give the time back */
   #admit(window: RequestWindow<Request>): boolean {
     const { waiting } = window
-    for (let old = waiting.overtaken; old !== undefined; old = waiting.overtaken) this.#foundNoRoom(old, overtaken)
+    for (let old = waiting.overtaken; old !== undefined; old = waiting.overtaken) this.#foundNoRoom(old)
     if (!window.canAdmit) return true
     const nowMs = this.#clock.now()
     if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
@@ -411,9 +411,12 @@ export class Attempts {
     this.#admitSoon()
   }
 
-  #foundNoRoom(request: Request, refusalOf = noRoom): void {
+  #foundNoRoom(request: Request): void {
     this.figures.refused += 1
-    if (this.#bus.connected) return this.#giveUp(request, refusalOf(request))
+    const { waiting } = request.window!
+    const isOvertaken = waiting.isLateInOrder(request)
+    waiting.missed(request, this.#clock.now())
+    if (this.#bus.connected) return this.#giveUp(request, isOvertaken ? errorOf(overtakenFault) : noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
     this.#giveUp(request, withoutEffect(request, code, this.withFailure('there is no connection to the cluster')))

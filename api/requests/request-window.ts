@@ -5,12 +5,10 @@ import { type Queued, WaitingCalls } from './waiting-calls.ts'
 /** Places of a window at first. Higher: fuller batches. Lower: shorter queues at the hosts, in which renewals wait too. */
 const placesAtFirst = 1_024
 const placesMin = 64
-/** In a lasting overload, slow answers narrow a window down to this. Higher: slower calls. Lower: less throughput at slow hosts. */
-const overloadedPlaces = 256
+/** Higher: successful calls take longer in an overload. Lower: less throughput then, if answers are slow for another reason. */
+const neededShareMin = 1 / 4
 /** Places that one answer adds or takes away. */
 const placesPerAnswer = 1 / 8
-/** Places that a slow answer takes away in a lasting overload, so that a round trip of them halves the window. */
-const placesPerSlowAnswer = 1 / 2
 /** Bytes of values that have a place. More would only wait for the credit of the bus. */
 const placedBytesMax = limits.creditBytesMax
 /** A request that has waited is sent only if it has this many times the recent response time left, and at least `reserveMsMin`. */
@@ -41,6 +39,11 @@ export class RequestWindow<R extends Windowed<R>> {
   #halvedMs = Number.NEGATIVE_INFINITY
   #recentMs = 0
   #quickestMs = Number.POSITIVE_INFINITY
+  /**
+   * The share of the places that would carry the same throughput without a queue at the hosts, by Little's law. Only that share is
+   * used in a lasting overload, since new calls cannot pass those that wait there. It is measured while all places are used.
+   */
+  #neededShare = 1
 
   /** Whether a request waits, and a place is free. */
   get canAdmit(): boolean {
@@ -48,7 +51,8 @@ export class RequestWindow<R extends Windowed<R>> {
   }
 
   get #hasRoom(): boolean {
-    return this.#held < this.#places && this.#heldBytes < placedBytesMax
+    const places = this.waiting.isShedding ? this.#places * this.#neededShare : this.#places
+    return this.#held < places && this.#heldBytes < placedBytesMax
   }
 
   /** @returns whether the request has a place; if not, it waits */
@@ -101,25 +105,16 @@ export class RequestWindow<R extends Windowed<R>> {
     request.place = 'none'
   }
 
-  /**
-   * Beyond its first size, the window grows only while requests wait here and do not wait at the hosts. In a lasting overload it
-   * shrinks if they wait there, since new calls can pass others only here.
-   */
+  /** Beyond its first size, the window grows only while requests wait here and do not wait at the hosts. */
   answered(tookMs: number, nowMs: number): void {
     this.waiting.answered(nowMs)
     this.#recentMs += (tookMs - this.#recentMs) / answersAveraged
     if (tookMs < this.#quickestMs) this.#quickestMs = tookMs
-    const isQuick = tookMs < this.#quickestMs + limits.admissionTargetMs
-    const isTooNarrow = isQuick && this.waiting.size > 0
-    if (!isQuick && this.waiting.isGrowing) this.#narrow(tookMs)
-    else if (this.#places < (isTooNarrow ? limits.clientRequestsMax : placesAtFirst)) this.#places += placesPerAnswer
+    const quickMs = this.#quickestMs + limits.admissionTargetMs
+    if (!this.waiting.isShedding) this.#neededShare = Math.min(1, Math.max(neededShareMin, quickMs / this.#recentMs))
+    const isTooNarrow = this.waiting.size > 0 && tookMs < quickMs
+    if (this.#places < (isTooNarrow ? limits.clientRequestsMax : placesAtFirst)) this.#places += placesPerAnswer
     else if (this.#places > placesAtFirst) this.#places -= placesPerAnswer
-  }
-
-  #narrow(tookMs: number): void {
-    if (this.#places > overloadedPlaces) this.#places -= placesPerSlowAnswer
-    // The delay has another cause, such as a slow disk, and a narrow window would only lower the throughput.
-    else this.#quickestMs += (tookMs - this.#quickestMs) / overloadedPlaces
   }
 
   /** A request that got its place at `begunMs` was refused for overload. Requests that were in flight together count once. */

@@ -213,11 +213,12 @@ export function noRoom({ message, timeoutMs }: Request): StoreError {
   return errorOf(fault('overloaded', detail, { outcome: 'refused' }))
 }
 
-/** In a lasting overload, newer calls have passed the request. */
-export function overtaken({ message }: Request): StoreError {
-  const detail = `${message.kind}: this client is making more calls than the cluster can serve: lower the rate, or add hosts`
-  return errorOf(fault('overloaded', detail, { outcome: 'refused' }))
-}
+/** The refusal of a call that got no place in a lasting overload. */
+export const overtakenFault: Fault = Object.freeze(
+  fault('overloaded', 'this client is making more calls than the cluster can serve: lower the rate, or add hosts', {
+    outcome: 'refused'
+  })
+)
 
 /** The bus did not accept the request. */
 export function notTaken({ bytes: size }: Request): StoreError {

@@ -406,6 +406,13 @@ export class StoreCore implements Receiver {
     return request.promise
   }
 
+  /** @see WaitingCalls.defer */
+  defer(isWrite: boolean, calls: number): void {
+    const { reads, writes } = this.#attempts
+    const { waiting } = isWrite ? writes : reads
+    waiting.defer(calls)
+  }
+
   #obey(call: AbortableCall, request: Request): void {
     call.request = request
     request.signal = call.signal

@@ -7,25 +7,26 @@ const overloadFactor = 1.1
 /** An overload is lasting after this many such periods in a row. */
 const lastingPeriods = 3
 /**
- * After this many periods, the overload has to show again with the calls in order. A pool of workers replaces each call that is
- * refused, so it could otherwise keep up an overload whose cause has gone.
+ * Of this many periods, one refuses no passed calls. A pool of workers replaces each call that is refused, so it could otherwise
+ * keep up an overload whose cause has gone.
  */
+const periodsPerProbe = 4
+/** After this many periods, the overload has to show again with the calls in order. This ends it for pools with short timeouts. */
 const overloadedPeriodsMax = 60
-/** The share of the known capacity that is left after a period with fewer answers. A short stall must hardly lower it. */
-const capacityKept = 0.95
 /** A burst is passed only while it has this many times the time left that the queue needs. */
 const slackFactor = 3
 /** In an overload, a call keeps its place if its timeout is this many times that of the newest call. */
 const patienceFactor = 1.25
 /** In an overload, a call is refused once it is this much older than the newest. Until then it blocks later calls on its key. */
-const passedMsMax = limits.admissionBurstMs
-/** Of this many periods, one refuses no passed calls. A pool of workers then gets an answer for each call, which ends the overload. */
-const periodsPerProbe = 4
+export const passedMsMax = limits.admissionBurstMs
 
 /** The waiting calls that the program made in one turn of the event loop. They are neighbours in the queue. */
 interface Turn<R> {
   first: R
+  last: R
   size: number
+  /** The earliest deadline of its calls. */
+  deadlineMs: number
 }
 
 /** What the queue needs of a request. The queue manages the fields that can change. */
@@ -40,8 +41,8 @@ export interface Queued<R> {
 
 /**
  * The calls that wait for a place in a window. They are served in order, since any other order fails some that need not fail.
- * The newest turn goes first only if calls keep arriving faster than they are answered, and the queue has outgrown their timeout.
- * A burst or a pool of workers does not meet the first condition, and a short surge does not meet the second.
+ * The newest turn goes first only if calls keep arriving faster than they are answered, and one has already run out of time in order.
+ * A burst or a pool of workers does not meet the first condition, and a short surge or stall does not meet the second.
  * The calls that are passed then are refused early. The calls of one turn always keep their order.
  * @see Maurer: Fail at Scale (ACM Queue, 2015), adaptive LIFO; docs/decisions/0056-bursts.md
  */
@@ -54,32 +55,36 @@ export class WaitingCalls<R extends Queued<R>> {
   #periodStartMs = 0
   #arrivals = 0
   #answers = 0
-  /** Answers in a millisecond: at present, and at best in the recent periods. */
+  /** Answers in a millisecond. */
   #rate = 0
-  #capacity = 0
   #overloadedPeriods = 0
-  /** The longest time that a new call would have needed in order, during this lasting overload; otherwise 0. */
-  #worstMs = 0
+  /** The longest timeout that has run out in the queue during this lasting overload, or 0, and when it first did. */
+  #missedTimeoutMs = 0
+  #firstMissedMs = 0
   /** Whether the last call that was chosen has passed a burst. */
   #hasPassed = false
   #emptiedMs = Number.NEGATIVE_INFINITY
 
-  /** Whether calls have been arriving faster than they were answered, for longer than a burst does that. */
-  get isGrowing(): boolean {
-    return this.size > 0 && this.#overloadedPeriods > 1
+  /** Whether passed calls are refused early. */
+  get isShedding(): boolean {
+    return this.#last !== undefined && this.isLateInOrder(this.#last) && this.#overloadedPeriods % periodsPerProbe !== 0
   }
 
   /** The oldest call, if newer ones have passed it for so long that it is to be refused. */
   get overtaken(): R | undefined {
     const oldest = this.#first
-    if (oldest?.turn === undefined || this.#overloadedPeriods % periodsPerProbe === 0) return undefined
+    if (oldest?.turn === undefined || !this.isShedding) return undefined
     const newest = this.#last!.turn!.first
-    return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > passedMsMax ? oldest : undefined
+    // The limit falls gradually, so that most of the queue is still served if a stall ends soon.
+    const ageMsMax = Math.max(passedMsMax, oldest.timeoutMs - (madeMs(newest) - this.#firstMissedMs))
+    return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > ageMsMax ? oldest : undefined
   }
 
   add(request: R, nowMs: number): void {
-    const turn = (this.#turn ??= { first: request, size: 0 })
+    const turn = (this.#turn ??= { first: request, last: request, size: 0, deadlineMs: request.deadlineMs })
+    turn.last = request
     turn.size += 1
+    turn.deadlineMs = Math.min(turn.deadlineMs, request.deadlineMs)
     request.turn = turn
     this.#link(request, this.#last, undefined, nowMs)
     this.#measure(nowMs)
@@ -97,18 +102,39 @@ export class WaitingCalls<R extends Queued<R>> {
     request.ahead = request.behind = request.turn = undefined
     if (turn === undefined) return
     turn.size -= 1
-    if (turn.size > 0 && turn.first === request) turn.first = behind!
-    else if (turn.size === 0 && turn === this.#turn) this.#turn = undefined
+    if (turn.first === request) turn.first = behind!
+    if (turn.last === request) turn.last = ahead!
+    if (turn.size === 0 && turn === this.#turn) this.#turn = undefined
   }
 
   endTurn(): void {
     this.#turn = undefined
   }
 
+  /**
+   * Counts calls that wait for their key as arrivals. Otherwise the lines of the keys would hide an overload, as they admit a call
+   * only for each one that ends. @param calls negative if they stop waiting, and are about to be added
+   */
+  defer(calls: number): void {
+    this.#arrivals += calls
+  }
+
   /** The hosts have answered a call of the window. */
   answered(nowMs: number): void {
     this.#answers += 1
     this.#measure(nowMs)
+  }
+
+  /** Whether a lasting overload has already made a call with such a timeout late. */
+  isLateInOrder({ timeoutMs }: R): boolean {
+    return timeoutMs <= this.#missedTimeoutMs
+  }
+
+  /** A call has been refused, because it got no place in time. */
+  missed({ timeoutMs }: R, nowMs: number): void {
+    if (this.#overloadedPeriods < lastingPeriods || timeoutMs <= this.#missedTimeoutMs) return
+    this.#missedTimeoutMs = timeoutMs
+    this.#firstMissedMs = nowMs
   }
 
   /**
@@ -118,43 +144,41 @@ export class WaitingCalls<R extends Queued<R>> {
    */
   choose(nowMs: number, burstMin: number, inFlight: number): R {
     const oldest = this.#first!
-    if (oldest.turn === undefined) return oldest
-    const newest = this.#last!.turn!.first
-    if (this.#overloadedPeriods >= lastingPeriods && this.#capacity > 0)
-      this.#worstMs = Math.max(this.#worstMs, (this.size + inFlight) / this.#capacity)
+    const { turn } = oldest
     if (this.size === 1) this.#emptiedMs = nowMs
+    if (turn === undefined) return oldest
+    const newest = this.#last!.turn!.first
     if (this.#passes(newest, oldest)) return newest
     if (this.#rate === 0) return oldest
     const neededMs = (this.size + inFlight) / this.#rate
-    // New calls get only every second place, or a pool of workers would keep its own first calls waiting.
-    const hasSlack = slackFactor * neededMs < oldest.deadlineMs - nowMs
-    this.#hasPassed = !this.#hasPassed && hasSlack && oldest.turn.size >= burstMin
-    return this.#hasPassed ? newest : oldest
+    // Later calls get only every second place, or a pool of workers would keep its own first calls waiting.
+    const hasSlack = slackFactor * neededMs < turn.deadlineMs - nowMs
+    this.#hasPassed = !this.#hasPassed && hasSlack && turn.size >= burstMin
+    return (this.#hasPassed ? turn.last.behind : undefined) ?? oldest
   }
 
   #passes(newest: R, oldest: R): boolean {
-    return newest.timeoutMs < this.#worstMs && oldest.timeoutMs < patienceFactor * newest.timeoutMs
+    return this.isLateInOrder(newest) && oldest.timeoutMs < patienceFactor * newest.timeoutMs
   }
 
   #measure(nowMs: number): void {
     const elapsedMs = nowMs - this.#periodStartMs
     if (elapsedMs >= limits.admissionTargetMs) this.#rate = this.#answers / elapsedMs
     if (elapsedMs < periodMs) return
-    this.#capacity = Math.max(this.#rate, capacityKept * this.#capacity)
     const isOverloaded = this.#arrivals > overloadFactor * this.#answers && this.#overloadedPeriods < overloadedPeriodsMax
     this.#beginPeriod(isOverloaded ? this.#overloadedPeriods + 1 : 0, nowMs)
   }
 
   #beginPeriod(overloadedPeriods: number, nowMs: number): void {
     this.#overloadedPeriods = overloadedPeriods
-    if (overloadedPeriods === 0) this.#worstMs = 0
+    if (overloadedPeriods === 0) this.#missedTimeoutMs = 0
     this.#periodStartMs = nowMs
     this.#arrivals = this.#answers = 0
   }
 
   #link(request: R, ahead: R | undefined, behind: R | undefined, nowMs: number): void {
     // In an overload the queue is short, so one batch of answers may empty it for a moment.
-    const isStillOverloaded = request.timeoutMs < this.#worstMs && nowMs - this.#emptiedMs < limits.admissionTargetMs
+    const isStillOverloaded = this.isLateInOrder(request) && nowMs - this.#emptiedMs < limits.admissionTargetMs
     if (this.size++ === 0 && !isStillOverloaded) {
       this.#rate = 0
       this.#beginPeriod(0, nowMs)

@@ -71,6 +71,10 @@ export class FairQueue<T> {
     return this.#oldest?.item
   }
 
+  get newest(): T | undefined {
+    return this.#newest?.item
+  }
+
   /** @param stranger the name of the sender, if `caller` stands for several: see `adopt` */
   add(caller: CallerQueue<T>, item: T, bytes: number, stranger?: string): void {
     // Load that was served while no other caller waited is not held against anyone.

@@ -1,4 +1,4 @@
-import type { Msg, MsgHdrsImpl, Subscription, SubscriptionOptions } from 'nats'
+import { type Msg, MsgHdrsImpl, type Subscription, type SubscriptionOptions } from 'nats'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { dataTree } from '../../actors/tree.ts'
 import { storeResources, type ThreadResources } from '../../actors/vnode/shared/store-resources.ts'
@@ -41,6 +41,7 @@ export interface Offer {
   inboxOf?(id: number): string
   /** The payload of all but gets. */
   readonly payload?: Buffer
+  readonly timeoutMs?: number
 }
 
 const costs: Costs = { arrival: 0.004, answer: 0.004, read: 0.15, write: 0.3 }
@@ -120,7 +121,7 @@ class BusyHost {
     this.system.start(dataTree(natsDoorSpec({ ...door, ...terms })))
   }
 
-  ask(message: Pick<Msg, 'subject' | 'reply' | 'data'>, atMs: number): void {
+  ask(message: Pick<Msg, 'subject' | 'reply' | 'data' | 'headers'>, atMs: number): void {
     this.clock.at(atMs, () => {
       this.clock.spend(costs.arrival)
       void this.#take!(null, message as Msg)
@@ -170,7 +171,16 @@ export class BusyCluster {
   }
 
   /** As `offer`, but no time passes, so that several clients can send at once. */
-  plan({ perSecond, forMs, operations = ['get', 'set'], inboxOf = () => '_INBOX.a', payload = Buffer.from('1') }: Offer): Sent[] {
+  plan(offer: Offer): Sent[] {
+    const {
+      perSecond,
+      forMs,
+      operations = ['get', 'set'],
+      inboxOf = () => '_INBOX.a',
+      payload = Buffer.from('1'),
+      timeoutMs
+    } = offer
+    const given = timeoutMs === undefined ? {} : { headers: MsgHdrsImpl.fromRecord({ 'Carillon-Timeout': [`${timeoutMs}`] }) }
     const first = this.sent.length
     const doors = this.hosts.filter(({ isFrozen }) => !isFrozen)
     for (let sentMs = this.#nowMs; sentMs < this.#nowMs + forMs; sentMs += 1_000 / perSecond) {
@@ -179,7 +189,7 @@ export class BusyCluster {
       const key = operation === 'create' ? `-${id}` : Math.floor(this.#random.next() * 20_000)
       const subject = operation === 'batch' ? 'c.kv.batch.b' : `c.kv.${operation}.b.k${key}`
       const data = operation === 'get' ? Buffer.alloc(0) : payload
-      doors[id % doors.length]!.ask({ subject, reply: `${inboxOf(id)}.${id}`, data }, sentMs)
+      doors[id % doors.length]!.ask({ subject, reply: `${inboxOf(id)}.${id}`, data, ...given }, sentMs)
     }
     return this.sent.slice(first)
   }

@@ -123,6 +123,14 @@ for (const [how, share, inboxOf] of [
     isServed(t, sent.flat(), 1, 2_000)
   })
 
+t.test('bursts: one of 0.6 s, and then a larger one with a long timeout → all is served', async t => {
+  const { sent } = sentOf(capacity => [
+    { perSecond: 600 * capacity, forMs: 1 },
+    { perSecond: 100 * capacity, forMs: 25, inboxOf: id => `_INBOX.import${id % 4}`, timeoutMs: 15_000 }
+  ])
+  isServed(t, sent.flat(), 1, 15_000)
+})
+
 t.test('bursts: a lone caller sends 100 large values to hosts with slow disks → all are served', async t => {
   const cluster = new BusyCluster(3, 100)
   const value = randomBytes(256 * 1024)

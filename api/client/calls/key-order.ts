@@ -6,10 +6,12 @@ import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
 import { IdTable } from '../../../runtime/id-table.ts'
 import { type BatchWindow, isStall } from './batch-window.ts'
-import { AbortError, errorOf } from '../../requests/errors.ts'
+import { AbortError, errorOf, Overloaded } from '../../requests/errors.ts'
+import { overtakenFault } from '../../requests/request.ts'
 import { type BeforeClears, type Callback, type CallKind, KeyCall, KeyLine, type ReadOrder, waitsFor } from './key-line.ts'
 import type { StoreCore } from '../../requests/store-core.ts'
 import { TimeoutWheel } from '../../requests/timeout-wheel.ts'
+import { passedMsMax } from '../../requests/waiting-calls.ts'
 
 /** A call on all keys with a prefix. */
 interface Clear {
@@ -224,6 +226,7 @@ export class KeyOrder {
       call.context = new AsyncResource('CarillonCall')
       call.caller?.calls.add(call)
       this.#waiting.add(call)
+      this.#defer(call, 1)
       if (call.window !== undefined) this.#batched += 1
       else this.#waitingBytes += call.bytes
       if (place instanceof KeyLine) return this.#join(call, place)
@@ -255,9 +258,16 @@ export class KeyOrder {
   #advance(line: KeyLine): void {
     for (let call = line.first; call !== undefined && line.admits(call); call = line.first) {
       if (line.running === 0 && this.#deadlineOf(call, line) <= this.#clock.now()) this.#fail(call, timedOut(call))
-      else this.#stopWaiting(call)(this.#start(call, line))
+      else {
+        this.#defer(call, -1)
+        this.#stopWaiting(call)(this.#start(call, line))
+      }
     }
     if (line.running === 0) this.#forget(line)
+  }
+
+  #defer({ kind, window }: KeyCall, calls: number): void {
+    if (window === undefined) this.#core.defer(kind !== 'shared read', calls)
   }
 
   #startAside(call: KeyCall): Promise<unknown> {
@@ -307,7 +317,17 @@ export class KeyOrder {
       // The steps of a call that was not served were no progress: hosts may answer each update's read, and none of the writes.
       line.movedMs = line.servedMs
     }
+    if (error instanceof Overloaded && error.fault === overtakenFault) this.#shedBehind(call, line)
     if (--line.running === 0) this.#advance(line)
+  }
+
+  /** In an overload, calls that have waited long behind a refused one would otherwise enter the window as if they were new. */
+  #shedBehind({ timeoutMs }: KeyCall, line: KeyLine): void {
+    const beforeMs = this.#clock.now() - passedMsMax
+    for (let call = line.first; call !== undefined && call.sinceMs < beforeMs; call = line.first) {
+      if (call.timeoutMs > timeoutMs || call.window !== undefined || call.work === nothing) return
+      this.#fail(call, overtakenFault)
+    }
   }
 
   #due(call: KeyCall): void {
