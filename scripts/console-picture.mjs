@@ -34,7 +34,7 @@ try {
   // The console uses the system's font, which on a server is rarely one that users see.
   await page.evaluate('document.documentElement.style.fontFamily = "Inter, system-ui, sans-serif"')
   await wait(3_000)
-  // The lowest branches are cut off, so that the picture leaves room on the README's first screen.
+  // The lowest branches are cut off, so that the picture takes less space in the README.
   const { y, height } = await tree.getByRole('link', { name: 'nats-door' }).first().boundingBox()
   await page.screenshot({ path: file, clip: { x: 0, y: 0, width: screen.viewport.width, height: Math.floor(y + height) + 7 } })
   console.log(`wrote ${file}`)

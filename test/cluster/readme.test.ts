@@ -28,7 +28,7 @@ t.test('README.md, nats.md, http.md: their examples run in order on three hosts 
   const examples = examplesOf(readFileSync(join(root, 'README.md'), 'utf8')).filter(example => !example.code.startsWith('npm '))
   t.same(
     examples.map(example => example.language),
-    ['js', 'sh', 'sh', 'sh', 'sh', 'js', 'js', 'js']
+    ['sh', 'js', 'sh', 'js', 'js', 'js', 'sh', 'sh']
   )
   const overNats = examplesOf(readFileSync(join(root, 'docs', 'nats.md'), 'utf8')).filter(({ language }) => language !== 'sh')
   t.equal(overNats.length, 2)
