@@ -19,7 +19,7 @@ export const autoscaleSettings = {
     minimum: 1,
     maximum: limits.hostsMax,
     onChange: applies(),
-    description: 'Fewest hosts that the autoscaler keeps. It never goes below the replicas of any bucket.'
+    description: 'Minimum number of hosts that the autoscaler keeps. It never goes below the replicas of any bucket.'
   }),
   autoscaleHostsMax: Type.Integer({
     key: 'autoscale.hostsMax',
@@ -27,7 +27,7 @@ export const autoscaleSettings = {
     minimum: 1,
     maximum: limits.hostsMax,
     onChange: applies(),
-    description: 'Most hosts that the autoscaler asks for.'
+    description: 'Maximum number of hosts that the autoscaler requests.'
   }),
   autoscaleRemoves: Type.Unsafe<'highest' | 'any'>({
     key: 'autoscale.removes',
@@ -54,7 +54,7 @@ export const autoscaleSettings = {
     maximum: 1,
     onChange: applies(),
     description:
-      'Target CPU use of a host as a share of its cores, averaged over all hosts. A quiet host uses much of its CPU too, so the cluster seldom shrinks. 0: no target.'
+      'Target CPU use of a host as a share of its cores, averaged over all hosts. Even a lightly loaded host uses much of its CPU, so with this target the cluster seldom shrinks. 0: no target.'
   }),
   autoscaleRequests: Type.Integer({
     key: 'autoscale.requestsPerSecond',

@@ -47,6 +47,6 @@ export const clientLimits = {
     maximum: limits.httpConnectionsMax,
     onChange: applies(),
     description:
-      'Open connections to the HTTP interface, of all clients together. Each takes about 20 KB of memory. At the limit, a new connection takes the place of one that only waits.'
+      'Open connections to the HTTP interface, of all clients together. Each takes about 20 KB of memory. At the limit, the host closes an idle connection to accept a new one.'
   })
 }

@@ -108,7 +108,8 @@ export const hostSettingsSchema = Type.Object(
       maxLength: 4096,
       allowed: 'the path of a nats-server program',
       onChange: applies(),
-      description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
+      description:
+        'The nats-server program to run. If empty, the host searches PATH, /usr/sbin, /usr/local/sbin, /usr/local/bin and /opt/homebrew/bin. It then searches the folders that `carillon setup` installs into: ~/.local/share/carillon/bin (or carillon/bin in `XDG_DATA_HOME`), /usr/local/share/carillon/bin, and .setup/bin in a checkout. It uses the first program that is recent enough, and prefers one without known security flaws.'
     }),
     ...busSettings,
     join: Type.Array(
@@ -151,7 +152,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'the name of a host',
       onChange: applies('It has no effect on a host that has joined the ring, so it can stay in the settings.'),
       description:
-        'The dead host whose place this new host takes. The replacement begins once that host has been down for a minute since this one started, and never if that host is seen running. Empty: this host joins in a place of its own. See [Replace a host](recovery.md#replace-a-host).'
+        'The dead host whose place this new host takes. The replacement begins once that host has been down for a minute since this one started, and never if that host is seen running. Empty: this host joins as an additional host. See [Replace a host](recovery.md#replace-a-host).'
     }),
     healAfterMs: Type.Integer({
       default: 0,
@@ -166,7 +167,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'true or false',
       onChange: applies(),
       description:
-        'Whether a cluster of three goes on with two hosts, if one has been down for `healAfterMs` and waiting for it would fill the disks. Both other hosts need the setting. The price: writes with `w=1` that only the absent host has are lost, and until a third host has joined, another failure needs an operator. See [Three hosts](healing.md#three-hosts).'
+        'Whether a cluster of three continues with two hosts, if one has been down for `healAfterMs` and waiting for it would fill the disks. Both other hosts need the setting. The price: writes with `w=1` that only the absent host has are lost, and until a third host has joined, another failure needs an operator. See [Three hosts](healing.md#three-hosts).'
     }),
     dc: Type.String({
       default: 'dc1',
@@ -176,7 +177,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: defaultZone,
       onChange: stays(
-        'It also stays if the host has lost its disk. The only host of a datacenter takes any new zone but the default, and so does a newcomer that waits because of its zone. Another spare takes it if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
+        'It also stays if the host has lost its disk. There are two exceptions: the only host of a datacenter, and a new host that is waiting because of its zone, adopt any new zone other than the default. Any other spare adopts the new zone if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
@@ -194,7 +195,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.dataThreadsMax,
       onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'),
       description:
-        'Data threads, which read and write keys. Each serves some of the partitions. 0: one for each core but one, or as many as fit the memory.'
+        'Data threads, which read and write keys. Each serves some of the partitions. 0: one less than the number of cores, or as many as fit in memory.'
     }),
     partitions: Type.Integer({
       default: 256,
@@ -209,7 +210,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 1,
       maximum: limits.replicasMax,
       onChange: stays(
-        'Repair and consistent buckets go by the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
+        'Repair and consistent buckets use the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
       ),
       description:
         'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
@@ -220,7 +221,7 @@ export const hostSettingsSchema = Type.Object(
       default: 'teams',
       onChange: stays('For another placement, restore a backup into a new cluster. See [Teams](zones.md#teams).'),
       description:
-        'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failures do harm. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
+        'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failed hosts cause an outage or data loss. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
     }),
     foundingHosts: Type.Integer({
       default: 0,
@@ -325,7 +326,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: 1024 * 1024 * 1024,
       onChange: applies(),
       description:
-        'Most bytes per second that a repair exchange between two hosts may transfer. Hosts use less while requests are slow.'
+        'Maximum bytes per second that a repair exchange between two hosts may transfer. Hosts use less while requests are slow.'
     }),
     requestTimeoutMs: Type.Integer({
       default: limits.requestTimeoutMsDefault,
@@ -357,7 +358,7 @@ export const hostSettingsSchema = Type.Object(
     }),
     clusterSecretFile: filePath(
       applies(),
-      'File that holds the secret, instead of `clusterSecret`. While it is replaced, the former one stands on a second line.'
+      'File that holds the secret, instead of `clusterSecret`. While you rotate the secret, keep the old one on a second line.'
     ),
     tlsCa: filePath(applies(), 'Certificates (PEM) of the authority that signed the hosts’ certificates.', 'tls.ca'),
     tlsCert: filePath(
@@ -377,7 +378,7 @@ export const hostSettingsSchema = Type.Object(
       default: 'token',
       onChange: applies(),
       description:
-        '`certificate`: clients have to present a certificate of the authority in addition to the token. One that is for a user replaces the token. Hosts always have to.'
+        '`certificate`: clients have to present a certificate of the authority in addition to the token. A certificate that names a user replaces the token. Hosts always have to present a certificate.'
     }),
     ...autoscaleSettings,
     ...traceSettings,

@@ -21,7 +21,7 @@ export const storageSettings = {
     allowed: 'a share from 0 to 1, such as 0.9',
     onChange: applies(),
     description:
-      'Share of the disk that clients may fill. Above it, they can read and delete, and new values are refused (`storage_full`) unless a quorum of the key’s owners has room. They are also refused once one owner’s data has taken a quarter of the space above it. Repair and moves between hosts go on in the space that is left, so that hosts can be added. 0: all but 5 %, or all but 2 GiB on a larger disk. 1: writes are refused only once the disk is full.'
+      'Share of the disk that clients may fill. Above it, they can read and delete, and new values are refused (`storage_full`) unless a quorum of the key’s owners has free space. They are also refused once one owner’s data has taken a quarter of the space above it. Repair and moves between hosts continue in the remaining space, so that hosts can be added. 0: all but 5 %, or all but 2 GiB on a larger disk. 1: writes are refused only once the disk is full.'
   }),
   storageDivideBytes: Type.Integer({
     key: 'storage.divideBytes',
@@ -39,7 +39,7 @@ export const storageSettings = {
     maximum: 1024 * 1024 * 1024,
     onChange: applies(),
     description:
-      'Most bytes per second that each data thread reads to verify its records. It reads less while requests wait for the disk.'
+      'Maximum bytes per second that each data thread reads to verify its records. It reads less while requests wait for the disk.'
   }),
   scrubPeriodMs: Type.Integer({
     key: 'scrub.periodMs',
