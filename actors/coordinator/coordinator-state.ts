@@ -62,7 +62,7 @@ export interface CoordinatorState {
   /** The same for writes. Those of one list have the same resolver and durability. */
   readonly putLists: Record<BucketProperties['resolver'], Partial<Record<BucketProperties['durability'], RequestInFlight>>>
   getLists: number
-  /** The batches of counts that still take requests. Each leaves when the mailbox has been read once. */
+  /** The latest batch of counts on each key, until it has ended. */
   readonly countBatches: Map<Key, RequestInFlight>
   /** The bucket of the latest request under this ring. */
   lastBucket: KeysBucket | undefined

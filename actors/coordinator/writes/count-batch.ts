@@ -46,15 +46,15 @@ export function startCount(
   count: Count,
   context: CoordinatorContext
 ): void {
-  const open = state.countBatches.get(routed.request.key)
-  const batch = open instanceof CountBatch && open.takes(routed) ? open : new CountBatch(routed, state, context)
+  const latest = state.countBatches.get(routed.request.key) as CountBatch | undefined
+  const batch = latest?.takes(routed) === true ? latest : new CountBatch(routed, latest, state, context)
   batch.add({ routed, count }, state)
 }
 
 /**
  * Counts on one key that share a read and a write. The batch takes requests until its own `depart` message has passed the mailbox,
- * so its read begins after each of them has arrived. It waits for no other batch: the vnode adds to its own record, which has all
- * earlier counts of this host.
+ * so its read begins after each of them has arrived. It waits for the batch before it only to collect more requests, and at most
+ * until the next tick: the vnode adds to its own record, which has all earlier counts of this host.
  * @see docs/decisions/0067-increment-and-take.md
  */
 class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
@@ -65,20 +65,24 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
   readonly #first: RoutedRequest<PutRequest>
   /** The requests without an answer. The coordinator counts each as unanswered. */
   #members: Member[] = []
+  #hasDeparted = false
+  /** The batch that departs when this one ends. */
+  #next: CountBatch | undefined = undefined
 
-  constructor(first: RoutedRequest<PutRequest>, state: CoordinatorState, context: CoordinatorContext) {
+  constructor(first: RoutedRequest<PutRequest>, before: CountBatch | undefined, state: CoordinatorState, context: CoordinatorContext) {
     this.id = state.nextOperation++
     this.#first = first
     state.countBatches.set(first.request.key, this)
     track(this, state, context)
-    context.send(context.replyRef(correlationOf(this.id, 0)), depart)
-    // A full mailbox may drop that message.
+    if (before !== undefined && before.#hasDeparted) before.#next = this
+    else this.#departSoon(context)
+    // The batch before may be slow, and a full mailbox may drop the message.
     state.wheel.add(this.id, first.startedMs, first.startedMs)
   }
 
   takes({ request, route, trace }: RoutedRequest): boolean {
     const first = this.#first
-    if (this.#members.length >= limits.countedTogetherMax || route.view !== first.route.view) return false
+    if (this.#hasDeparted || this.#members.length >= limits.countedTogetherMax || route.view !== first.route.view) return false
     if (route.properties !== first.route.properties || (trace ?? first.trace) !== undefined) return false
     return request.options === first.request.options || isDeepStrictEqual(request.options, first.request.options)
   }
@@ -92,7 +96,7 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
   depart(state: CoordinatorState, context: CoordinatorContext): void {
     const { request, route } = this.#first
     state.operations.delete(this.id)
-    if (state.countBatches.get(request.key) === this) state.countBatches.delete(request.key)
+    this.#hasDeparted = true
     const needs = needsOf(askedOf(request, 'read'), route, 'read')
     if (isFault(needs)) return this.#failUnasked(needs, undefined, state, context)
     startRead(state, { ...this.#first, needs, deadlineMs: this.deadlineMs }, this, context)
@@ -120,7 +124,7 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
       const routed = routeAgain(member.routed, state, context)
       if (routed !== undefined) this.add(routed === member.routed ? member : { routed, count: member.count }, state)
     }
-    if (this.#members.length === 0) return
+    if (this.#members.length === 0) return this.#end(state, context)
     const routed = { ...withPart(this.#members[0]!.routed, 'read', slots), deadlineMs: this.deadlineMs }
     const { set } = routed.route
     const why = set.replicas[set.selfSlot]?.isPresent === true ? missingDatacenter(state, routed.request.options) : noOwner
@@ -151,15 +155,28 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
       answer(routed.request.replyTo, own, state, context)
       noteAccepted(routed, numberType, seen, nowMs, state, context)
     }
+    this.#end(state, context)
   }
 
   fail(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
     for (const { routed } of this.#release(state)) refuse(routed.request.replyTo, why, state, context)
+    this.#end(state, context)
   }
 
   #failUnasked(why: Fault, slots: ReplicaSlots | undefined, state: CoordinatorState, context: CoordinatorContext): void {
     for (const { routed } of this.#release(state))
       failUnasked(slots === undefined ? routed : withPart(routed, 'read', slots), why, false, state, context)
+    this.#end(state, context)
+  }
+
+  #departSoon(context: CoordinatorContext): void {
+    if (!this.#hasDeparted) context.send(context.replyRef(correlationOf(this.id, 0)), depart)
+  }
+
+  #end(state: CoordinatorState, context: CoordinatorContext): void {
+    const { key } = this.#first.request
+    if (state.countBatches.get(key) === this) state.countBatches.delete(key)
+    if (this.#next !== undefined) this.#next.#departSoon(context)
   }
 
   #release(state: CoordinatorState): readonly Member[] {
