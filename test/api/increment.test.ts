@@ -127,7 +127,7 @@ t.test('increment: one host runs an earlier release → refused by the client an
   t.strictSame(hosts.keysAt('a'), [])
 })
 
-t.test('increment: the copies are lost → every call of the batch is indeterminate, and none is repeated', async t => {
+t.test('increment, I61: the copies are lost → every call of the batch is indeterminate, and none is repeated', async t => {
   const { hosts, store } = await rigOf(t)
   hosts.onSend = (_, { message }) => (message.kind.startsWith('replicate') ? undefined : message)
   const bucket = store.bucket('plain')

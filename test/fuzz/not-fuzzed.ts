@@ -5,6 +5,7 @@ const typed = 'it reads what the user of the command has typed or named, and fai
 
 /** Source files that decode something, but that no fuzzed parser covers, with the reason. */
 export const notFuzzed: Readonly<Record<string, string>> = {
+  'api/client/bucket.ts': 'parses only its own copy of the properties',
   'api/client/store.ts': 'parses only its own copy of a request',
   'actors/coordinator/wire/peek-wire.ts': parts,
   'actors/coordinator/wire/vote-wire.ts': parts,
