@@ -1,9 +1,9 @@
 import { Command, CommanderError } from 'commander'
 import { limits } from '../model/limits.ts'
 import { type CommandNeeds, explainNeeds } from './connection/command-needs.ts'
+import { addNotes, helpLayout, type Notes, sharedGroups } from './help-layout.ts'
 import { sentenceOf } from './text/sentence.ts'
 import { CommandFailure, done, failed, usage, UsageError, type Status, type Terminal } from './terminal.ts'
-import { wrapped } from './text/wrapping.ts'
 import { hintFor, withoutAliases } from './typed-words.ts'
 
 /** A command's name and summary, for the list. Its module, with options and action, is loaded when the command is called. */
@@ -22,11 +22,8 @@ export interface CommandEntry {
 }
 
 export interface CommandModule {
-  /**
-   * Formats, limits and exit statuses, shown below the options in `--help`; by name if the command has subcommands. Paragraphs
-   * are wrapped again for the screen, unless they are indented.
-   */
-  readonly notes?: string | Readonly<Record<string, string>>
+  /** Shown below the options in `--help`. */
+  readonly notes?: Notes
   /** Adds arguments, options and the action, which may throw UsageError, CommandFailure or a StoreError. */
   define(command: Command, terminal: Terminal): void
 }
@@ -69,7 +66,7 @@ export async function defineCommand(entry: CommandEntry, command: Command, termi
   if (entry.takesData === true) {
     const { addDirectoryOptions } = await import('./options.ts')
     for (const each of [command, ...command.commands])
-      if (each.options.some(({ long }) => long === '--servers')) addDirectoryOptions(each)
+      if (each.options.some(({ long }) => long === '--servers')) addDirectoryOptions(each.optionsGroup(sharedGroups.connection))
   }
   return module
 }
@@ -83,7 +80,7 @@ async function programOf(
 ): Promise<Command> {
   const helpWidth = terminal.output.columns === 0 ? 120 : terminal.output.columns
   const program = new Command('carillon')
-    .description('A leaderless key-value store. For help on a command: carillon COMMAND --help')
+    .description('A leaderless key-value store. For help with a command, run carillon COMMAND --help.')
     .usage('COMMAND [options]')
     .version(version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
@@ -91,7 +88,7 @@ async function programOf(
     .helpCommand('help [command]', 'print the help of a command')
     .exitOverride()
     .hook('preAction', (_, command) => stretchTimeouts(command, terminal.uptimeMs?.() ?? 0))
-    .configureHelp({ helpWidth })
+    .configureHelp(helpLayout(helpWidth))
     .configureOutput({
       writeOut: text => void texts.push(terminal.output.write(text)),
       writeErr: text => void texts.push(terminal.errors.write(text)),
@@ -101,7 +98,7 @@ async function programOf(
   refuseUnknown(program, '')
   const called = calledCommand(words)
   for (const entry of entries) {
-    const command = program.command(entry.name).summary(entry.summary).description(entry.summary).helpGroup(`${entry.group}:`)
+    const command = program.command(entry.name).summary(entry.summary).helpGroup(`${entry.group}:`)
     // Copies the program's settings. Without them, a usage error in a subcommand would end the process.
     command.copyInheritedSettings(program)
     if (entry.name !== called) continue
@@ -139,13 +136,6 @@ function refuseUnknown(command: Command, prefix: string): void {
     )
     command.error(`error: unknown command '${word}'\n${hint}`)
   })
-}
-
-function addNotes(command: Command, notes: CommandModule['notes'], width: number): void {
-  if (typeof notes === 'object') for (const each of command.commands) addNotes(each, notes[each.name()], width)
-  if (typeof notes !== 'string') return
-  const fitted = (text: string): string => (text.startsWith(' ') ? text : wrapped(text.replaceAll('\n', ' '), width).join('\n'))
-  command.addHelpText('after', () => `\n${notes.trim().split('\n\n').map(fitted).join('\n\n')}`)
 }
 
 function calledCommand(words: readonly string[]): string | undefined {

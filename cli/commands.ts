@@ -5,7 +5,7 @@ function grouped(group: string, entries: readonly Omit<CommandEntry, 'group'>[])
 }
 
 const run = grouped('Run', [
-  { name: 'dev', summary: 'run a local cluster (what npm start runs)', load: () => import('./commands/dev.ts') },
+  { name: 'dev', summary: 'run a local cluster, as npm start does', load: () => import('./commands/dev.ts') },
   { name: 'host', summary: 'run one host', load: () => import('./commands/host.ts') },
   { name: 'setup', summary: 'find or install the nats-server that hosts need', load: () => import('./commands/setup.ts') },
   { name: 'config', summary: 'print or check a host’s configuration', load: () => import('./commands/config.ts') },
@@ -32,12 +32,12 @@ const run = grouped('Run', [
   {
     name: 'capacity',
     needs: 'nothing',
-    summary: 'estimate how many hosts a load needs',
+    summary: 'estimate how many hosts a workload needs',
     load: () => import('./commands/capacity.ts')
   },
   {
     name: 'completion',
-    summary: 'print a script that completes commands in a shell',
+    summary: 'print a shell completion script',
     load: async () => {
       const { completionCommand } = await import('./commands/completion.ts')
       return completionCommand(() => allCommands)
@@ -48,15 +48,25 @@ const run = grouped('Run', [
 const data = grouped('Data', [
   { name: 'get', needs: 'keys', summary: 'print the value of a key', load: () => import('./commands/get.ts') },
   { name: 'set', needs: 'keys', summary: 'replace the value of a key', load: () => import('./commands/set.ts') },
-  { name: 'put', needs: 'keys', summary: 'store a value, keeping concurrent ones', load: () => import('./commands/put.ts') },
-  { name: 'increment', needs: 'keys', summary: 'add to a whole number', load: () => import('./commands/increment.ts') },
+  {
+    name: 'put',
+    needs: 'keys',
+    summary: 'store a value, keeping concurrent values as siblings',
+    load: () => import('./commands/put.ts')
+  },
+  {
+    name: 'increment',
+    needs: 'keys',
+    summary: 'add to the integer value of a key',
+    load: () => import('./commands/increment.ts')
+  },
   {
     name: 'update',
     needs: 'keys',
     summary: 'change a counter, set, map, register or flag',
     load: () => import('./commands/update.ts')
   },
-  { name: 'touch', needs: 'keys', summary: 'give a value a new time to live', load: () => import('./commands/touch.ts') },
+  { name: 'touch', needs: 'keys', summary: 'set a new time to live for a key', load: () => import('./commands/touch.ts') },
   { name: 'delete', needs: 'keys', summary: 'delete a key', load: () => import('./commands/delete.ts') },
   { name: 'keys', needs: 'admin.keys', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
   { name: 'clear', needs: 'admin.clear', summary: 'delete all keys with a prefix', load: () => import('./commands/clear.ts') },
@@ -72,30 +82,35 @@ const data = grouped('Data', [
     summary: 'get or set the properties of a bucket, or drop it',
     load: () => import('./commands/bucket.ts')
   },
-  { name: 'watch', needs: 'range', summary: 'print writes as they are accepted', load: () => import('./commands/watch.ts') },
+  {
+    name: 'watch',
+    needs: 'range',
+    summary: 'print writes as the cluster accepts them',
+    load: () => import('./commands/watch.ts')
+  },
   {
     name: 'changes',
     needs: 'range',
-    summary: 'print changes with their values, also those since a position',
+    summary: 'print changed keys and their values, from now or from an earlier position',
     load: () => import('./commands/changes.ts')
   },
   {
     name: 'import',
     needs: 'keys',
-    summary: 'store the pairs of a file, or of a dump of Redis, etcd or NATS KV',
+    summary: 'import keys from a JSON file, or from a Redis, etcd or NATS KV dump',
     load: () => import('./commands/import.ts')
   },
   {
     name: 'export',
     needs: 'admin.keys',
     isPrivate: true,
-    summary: 'print all pairs of a bucket as NDJSON',
+    summary: 'export the keys and values of a bucket as NDJSON',
     load: () => import('./commands/export.ts')
   },
   {
     name: 'resolvers',
     needs: 'range',
-    summary: 'try merge functions for concurrent values',
+    summary: 'test a merge function on stored concurrent values',
     load: () => import('./commands/resolvers.ts')
   }
 ]).map((entry): CommandEntry => ({ takesData: true, ...entry }))
@@ -111,21 +126,21 @@ const watch = grouped('Watch', [
   {
     name: 'console',
     isPrivate: true,
-    summary: 'show an embedded store in the browser',
+    summary: 'serve the web console for an embedded store',
     load: () => import('./commands/console.ts')
   },
   {
     name: 'doctor',
     needs: 'admin.checkup',
     takesData: true,
-    summary: 'check the cluster and this machine, with a remedy for each finding',
+    summary: 'check the cluster and this machine, and suggest a fix for each problem',
     load: () => import('./commands/doctor.ts')
   },
   {
     name: 'top',
     needs: 'admin.history',
     takesData: true,
-    summary: 'show the load of all hosts, live',
+    summary: 'show the load on all hosts in real time',
     load: () => import('./commands/top.ts')
   },
   {
@@ -139,7 +154,7 @@ const watch = grouped('Watch', [
     name: 'ring',
     needs: 'admin.ring',
     takesData: true,
-    summary: 'show which hosts own what',
+    summary: 'show how the partitions are distributed among the hosts',
     load: () => import('./commands/ring.ts')
   },
   {
@@ -153,28 +168,28 @@ const watch = grouped('Watch', [
     name: 'log',
     needs: 'admin.log',
     takesData: true,
-    summary: 'show recent log lines of the hosts',
+    summary: 'show recent log lines from the hosts, or change log levels',
     load: () => import('./commands/log.ts')
   },
   {
     name: 'audit',
     needs: 'admin.audit',
     takesData: true,
-    summary: 'show what operators did',
+    summary: 'show the audit log of operator actions',
     load: () => import('./commands/audit.ts')
   },
   {
     name: 'groups',
     needs: { list: 'admin.groups', skip: 'admin.group-skip', reset: 'admin.group-reset', remove: 'admin.group-remove' },
     takesData: true,
-    summary: 'show how far consumer groups are behind; skip a failing key, reset or remove',
+    summary: 'show the lag of consumer groups, skip a failing key, or reset or remove a group',
     load: () => import('./commands/groups.ts')
   },
   {
     name: 'reset-feeds',
     needs: 'admin.feeds-reset',
     takesData: true,
-    summary: 'give every feed and group a gap, after a start from snapshots',
+    summary: 'make all consumers resynchronize after a restore from disk snapshots',
     load: () => import('./commands/reset-feeds.ts')
   },
   {
@@ -194,13 +209,13 @@ const watch = grouped('Watch', [
     name: 'locks',
     needs: 'admin.locks',
     takesData: true,
-    summary: 'list the held locks',
+    summary: 'list the locks that are currently held',
     load: () => import('./commands/locks.ts')
   },
   {
     name: 'replication',
     needs: 'admin.replication',
-    summary: 'show which writes datacenters still owe each other',
+    summary: 'show the replication backlog between datacenters',
     load: () => import('./commands/replication.ts')
   }
 ])
@@ -209,7 +224,7 @@ const change = grouped('Change', [
   {
     name: 'join',
     needs: 'admin.plan.stage',
-    summary: 'stage the join of a waiting host',
+    summary: 'stage the addition of a waiting host',
     load: () => import('./commands/join.ts')
   },
   {
@@ -239,46 +254,46 @@ const change = grouped('Change', [
   {
     name: 'commit',
     needs: 'admin.plan.commit',
-    summary: 'carry out the staged changes',
+    summary: 'apply the staged changes',
     load: () => import('./commands/commit.ts')
   },
-  { name: 'pause', needs: 'admin.plan.pause', summary: 'pause the plan', load: () => import('./commands/pause.ts') },
+  { name: 'pause', needs: 'admin.plan.pause', summary: 'pause the running plan', load: () => import('./commands/pause.ts') },
   { name: 'resume', needs: 'admin.plan.resume', summary: 'resume the paused plan', load: () => import('./commands/resume.ts') },
   {
     name: 'throttle',
     needs: 'admin.plan.throttle',
-    summary: 'limit how fast hosts fetch data for a plan',
+    summary: 'limit the rate at which hosts transfer data for a plan',
     load: () => import('./commands/throttle.ts')
   },
   {
     name: 'postpone',
     needs: 'admin.healing.postpone',
-    summary: 'keep the cluster from healing for some time',
+    summary: 'postpone the automatic replacement or removal of hosts that are down',
     load: () => import('./commands/postpone.ts')
   },
   {
     name: 'abort',
     needs: 'admin.plan.abort',
-    summary: 'drop the staged changes, or undo what is not done yet',
+    summary: 'discard the staged changes, or cancel the unfinished part of a plan',
     load: () => import('./commands/abort.ts')
   },
   {
     name: 'remove',
     needs: 'admin.remove',
-    summary: 'remove a host that is down for good',
+    summary: 'remove a host that is permanently down',
     load: () => import('./commands/remove.ts')
   },
   {
     name: 'repair',
     needs: 'admin.repair',
-    summary: 'compare all replicas and repair what differs',
+    summary: 'compare all replicas and repair any differences',
     load: () => import('./commands/repair.ts')
   },
   {
     name: 'compact',
     needs: 'admin.compact',
     takesData: true,
-    summary: 'shrink the files of a host while it serves',
+    summary: 'reclaim disk space on a running host',
     load: () => import('./commands/compact.ts')
   }
 ])
@@ -293,7 +308,7 @@ const secure = grouped('Secure', [
   { name: 'token', isPrivate: true, summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },
   {
     name: 'certificates',
-    summary: 'create a private authority and host certificates',
+    summary: 'create a private certificate authority and host certificates',
     load: () => import('./commands/certificates.ts')
   },
   {
@@ -306,7 +321,7 @@ const secure = grouped('Secure', [
   {
     name: 'grant',
     needs: 'admin.user-grant',
-    summary: 'let a user read and write more keys',
+    summary: 'grant or revoke a user’s access to keys',
     load: () => import('./commands/grant.ts')
   }
 ])
@@ -323,25 +338,25 @@ const debug = grouped('Debug', [
     name: 'actors',
     needs: 'admin.actors',
     takesData: true,
-    summary: 'show a host’s tree of actors',
+    summary: 'show a host’s supervision tree, or inspect and control an actor',
     load: () => import('./commands/actors.ts')
   },
   {
     name: 'profile',
     needs: 'admin.profile-begin',
-    summary: 'show where a thread of a host spends its time',
+    summary: 'take a CPU profile of one thread of a host',
     load: () => import('./commands/profile.ts')
   },
   {
     name: 'record',
     needs: 'admin.recording-begin',
-    summary: 'record what actors of a host receive, to replay it',
+    summary: 'record the messages that a host’s actors receive, for later replay',
     load: () => import('./commands/record.ts')
   },
   { name: 'bench', summary: 'measure throughput and latency', load: () => import('./commands/bench.ts') },
   {
     name: 'simulate',
-    summary: 'run clusters with faults on virtual time, and check them',
+    summary: 'simulate clusters with faults, and check their invariants',
     load: () => import('./commands/simulate.ts')
   }
 ])

@@ -52,7 +52,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   if (change.now !== undefined) command.option('--now', change.now)
   if (change.acceptLoss !== undefined) command.option('--accept-loss', change.acceptLoss)
   command.option('--ignore-room', ignoreRoomHelp)
-  addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
+  addWaitOptions(command, 'wait until the change is complete, and report what it is waiting for', withinSecondsDefault)
   addAdminOptions(command).action((named: string | string[] | undefined, flags: Flags) => {
     const { datacenter } = flags
     if (datacenter !== undefined && (named !== undefined || flags.wait === true))

@@ -21,6 +21,7 @@ import { ageOf } from '../ops/age-text.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
 import { type CredentialFlags, natsAccessOf, tlsOf, tokenOf } from './connection/credentials.ts'
 import type { DirectoryFlags } from './connection/directory-store.ts'
+import { sharedGroups } from './help-layout.ts'
 import { UsageError, type Terminal } from './terminal.ts'
 import { bytesOfBase64, keyOfLine } from './text/pair-text.ts'
 import { type SilentHost, silenceText } from './text/silent-host.ts'
@@ -81,25 +82,38 @@ const shownBoundMax = 1_000_000
 /** Adds `--servers --token --cluster --connect-timeout --json`, for every command that talks to a cluster. */
 export function addConnectionOptions(command: Command): Command {
   return command
+    .optionsGroup(sharedGroups.connection)
     .option(
       '--servers <URLS>',
-      `NATS addresses, separated by commas; one that answers is enough (default: ${defaultServers[0]}, then ports 7421 to 7423; or CARILLON_SERVERS)`,
+      `comma-separated NATS addresses, of which only one has to respond (default: ${defaultServers[0]}, then ports 7421 to 7423; or CARILLON_SERVERS)`,
       serversOf
     )
-    .option('--token <TOKEN>', 'the cluster’s token (or CARILLON_TOKEN, which is hidden from other users of the machine)')
-    .option('--token-file <FILE>', 'file that contains the token (or CARILLON_TOKEN_FILE)')
-    .option('--creds <FILE>', 'on your own NATS servers: .creds file of a user (or CARILLON_CREDS)')
-    .option('--nkey <FILE>', 'on your own NATS servers: file with the seed of an nkey (or CARILLON_NKEY)')
-    .option('--inbox-prefix <PREFIX>', 'on your own NATS servers: replaces _INBOX (or CARILLON_INBOX_PREFIX)')
-    .option('--tls-ca <FILE>', 'CA certificates of the cluster, PEM; requires TLS (or CARILLON_TLS_CA)')
-    .option('--tls-cert <FILE>', 'client certificate, PEM, if the cluster requires one (or CARILLON_TLS_CERT)')
-    .option('--tls-key <FILE>', 'private key of the client certificate, PEM (or CARILLON_TLS_KEY)')
-    .option('--tls-handshake-first', 'for NATS servers of your own that have handshake_first; requires TLS')
+    .option(
+      '--token <TOKEN>',
+      'token to authenticate with: preferably a user’s token, though the cluster’s also works (or CARILLON_TOKEN, which other users of the machine cannot see)'
+    )
+    .option('--token-file <FILE>', 'read the token from this file (or CARILLON_TOKEN_FILE)')
+    .option('--creds <FILE>', 'a user’s .creds file, for your own NATS servers (or CARILLON_CREDS)')
+    .option('--nkey <FILE>', 'file containing an nkey seed, for your own NATS servers (or CARILLON_NKEY)')
+    .option(
+      '--inbox-prefix <PREFIX>',
+      'inbox prefix to use instead of _INBOX, for your own NATS servers (or CARILLON_INBOX_PREFIX)'
+    )
+    .option('--tls-ca <FILE>', 'PEM file with the cluster’s CA certificates; makes TLS mandatory (or CARILLON_TLS_CA)')
+    .option('--tls-cert <FILE>', 'PEM file with a client certificate, if the cluster requires one (or CARILLON_TLS_CERT)')
+    .option('--tls-key <FILE>', 'PEM file with the private key of the client certificate (or CARILLON_TLS_KEY)')
+    .option(
+      '--tls-handshake-first',
+      'start with the TLS handshake, for your own NATS servers that set handshake_first; makes TLS mandatory'
+    )
     .option('--cluster <NAME>', 'the cluster’s name (default: carillon; or CARILLON_CLUSTER)', clusterOf)
     .addOption(
-      wholeOption('--connect-timeout <MS>', 'milliseconds to wait for a host', 1, 60_000).default(connectTimeoutMsDefault)
+      wholeOption('--connect-timeout <MS>', 'time to wait for a connection to a host, in milliseconds', 1, 60_000).default(
+        connectTimeoutMsDefault
+      )
     )
-    .option('--json', 'print JSON')
+    .optionsGroup('Options:')
+    .option('--json', 'print the output as JSON')
 }
 
 /** Adds `--data` and its options. They exclude the options that name a cluster or log in to one. */
@@ -118,10 +132,18 @@ export function addDirectoryOptions(command: Command): Command {
     'cluster',
     'connectTimeout'
   ]
-  const limit = 'with --data: size limit of a pair, if the store is closed (default: the one that it last had)'
+  const limit =
+    'with --data: maximum size of a key and its value, if the store is closed (default: the limit that the store last used)'
   return command
-    .addOption(new Option('--data <DIR>', 'directory of an embedded store that is closed or shared').conflicts(forCluster))
-    .option('--storage-keys-file <FILE>', 'with --data: keys of an encrypted store (or CARILLON_STORAGE_KEYS, as for a host)')
+    .addOption(
+      new Option('--data <DIR>', 'use the embedded store in this directory, which must be closed or opened as shared').conflicts(
+        forCluster
+      )
+    )
+    .option(
+      '--storage-keys-file <FILE>',
+      'with --data: file containing the store’s encryption keys (or CARILLON_STORAGE_KEYS, as for a host)'
+    )
     .addOption(wholeOption('--pair-bytes-max <BYTES>', limit, 1, limits.pairBytesCeiling))
     .hook('preAction', () => {
       const { data, timeout: timeoutMs } = command.opts<AdminFlags>()
@@ -141,13 +163,16 @@ export function addAdminOptions(command: Command, timeoutMs: number = limits.req
 export function addWaitOptions(command: Command, description: string, secondsDefault: number): Command {
   return command
     .option('--wait', description)
-    .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(secondsDefault))
+    .addOption(
+      wholeOption('--within <SECONDS>', 'with --wait: maximum time to wait, in seconds', 1, 604_800).default(secondsDefault)
+    )
 }
 
 /** @param printsReceipt whether the command has `--receipt` */
 export function addQuorumOptions(command: Command, side: Side, printsReceipt = false): Command {
   for (const option of optionsBySide[side])
-    if (printsReceipt || option.member !== 'receipt') command.addOption(renamed(quorumOption(option), option.member))
+    if (printsReceipt || option.member !== 'receipt')
+      command.addOption(renamed(quorumOption(option), option.member).helpGroup(sharedGroups.quorum))
   return command.addOption(timeoutOption())
 }
 
@@ -164,7 +189,10 @@ function quorumOption({ name, flags = `--${name}`, about, type }: SpeltOption): 
 
 /** For commands that handle a single key. */
 export function ifMatchOption(): Option {
-  return new Option('--if-match <ETAG>', 'only if the value has this ETag, from the --json of a read or write; * for any value')
+  return new Option(
+    '--if-match <ETAG>',
+    'proceed only if the value has this ETag, as printed by a read or write with --json; * matches any value'
+  )
 }
 
 /** Warns of a Unix time in place of a `ttl`, in the form of a command. The client then gives no warning of its own. */
@@ -181,21 +209,23 @@ export function ttlArgument(text: string): number | string {
 
 /** `--ttl`, for commands that write a single key. */
 export function ttlOption(): Option {
-  return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s)`).argParser(ttlArgument)
+  return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s setting)`).argParser(ttlArgument)
 }
 
 export function timeoutOption(): Option {
-  return wholeOption('--timeout <MS>', timeout.about, timeout.type.min, timeout.type.max).default(limits.requestTimeoutMsDefault)
+  return wholeOption('--timeout <MS>', timeout.about, timeout.type.min, timeout.type.max)
+    .default(limits.requestTimeoutMsDefault)
+    .helpGroup(sharedGroups.connection)
 }
 
 /** `--bucket <NAME>`, validated. */
-export function bucketOption(description = 'the bucket'): Option {
+export function bucketOption(description = 'name of the bucket'): Option {
   return new Option('-b, --bucket <NAME>', description).default('default').argParser(bucketName)
 }
 
 /** Adds `--bucket` and `--key-base64`, for commands that take KEY. */
 export function addKeyOptions(command: Command): Command {
-  return command.addOption(bucketOption()).option('--key-base64', 'KEY is the base64 (or base64url) of the key’s bytes')
+  return command.addOption(bucketOption()).option('--key-base64', 'decode KEY from base64 or base64url')
 }
 
 /** For options that may be repeated. */

@@ -47,29 +47,29 @@ const table = {
   /** Replies to wait for: R of a get, W of a put or delete. */
   replicas: {
     type: replicasFrom(1),
-    read: { name: 'r', flags: '-r, --read', about: 'replicas that must answer' },
-    write: { name: 'w', flags: '-w, --write', about: 'replicas that must acknowledge' },
+    read: { name: 'r', flags: '-r, --read', about: 'number of replicas that must respond' },
+    write: { name: 'w', flags: '-w, --write', about: 'number of replicas that must acknowledge the write' },
     wire: 'byte',
     shares: 'nothing'
   },
   /** How many of these must come from primaries: PR or PW. */
   primaries: {
     type: replicasFrom(0),
-    read: { name: 'pr', about: 'how many of them must be owners' },
-    write: { name: 'pw', about: 'how many of them must be owners' },
+    read: { name: 'pr', about: 'how many of those replicas must be owners rather than fallbacks' },
+    write: { name: 'pw', about: 'how many of those replicas must be owners rather than fallbacks' },
     wire: 'byte',
     shares: 'nothing'
   },
   /** How many of these must have flushed the write: DW. */
   durable: {
     type: replicasFrom(0),
-    write: { name: 'dw', about: 'how many of them must have flushed the write to disk' },
+    write: { name: 'dw', about: 'how many of those replicas must have flushed the write to disk' },
     wire: 'byte',
     shares: 'nothing'
   },
   durability: {
     type: bucketSchema.durability.type,
-    write: { name: 'durability', about: 'what a replica does before it acknowledges' },
+    write: { name: 'durability', about: 'how durable the write must be before a replica acknowledges it' },
     wire: { shift: 6, codes: [undefined, 'committed', 'flushed'] },
     shares: 'read'
   },
@@ -81,13 +81,13 @@ const table = {
   },
   sloppy: {
     type: { kind: 'flag', usual: true },
-    ...onBothSides({ name: 'sloppy', about: 'let fallbacks answer for owners' }),
+    ...onBothSides({ name: 'sloppy', about: 'let fallback hosts respond in place of owners' }),
     wire: { shift: 1, codes: [true, false] },
     shares: 'nothing'
   },
   receipt: {
     type: { kind: 'flag', usual: false },
-    ...onBothSides({ name: 'receipt', about: 'report which hosts answered or acknowledged' }),
+    ...onBothSides({ name: 'receipt', about: 'report which hosts responded to the request' }),
     wire: { shift: 2, codes: [false, true] },
     shares: 'read'
   }
@@ -96,12 +96,12 @@ const table = {
 /** Options that travel as members of the request itself. */
 export const timeoutOption = {
   name: 'timeout',
-  about: 'timeout of the request in milliseconds',
+  about: 'request timeout in milliseconds',
   type: { kind: 'whole', min: 1, max: limits.requestTimeoutMsMax, unit: 'milliseconds' }
 } as const
 export const ttlOption = {
   name: 'ttl',
-  about: 'seconds to live, such as 60 or 0.25; 0: the value never expires; keep: it expires when the present value would',
+  about: 'time to live in seconds, such as 60 or 0.25; 0 means no expiry, and keep retains the current expiry time',
   expected: `a number of seconds from 0 to ${limits.ttlSecondsMax}, or keep`
 } as const
 

@@ -7,6 +7,6 @@ export function define(command: Command, terminal: Terminal): void {
     command,
     terminal,
     'abort',
-    'Drop the staged changes. If the plan is already running, changes that are in the ring stay, and the others are undone. Aborting a plan that heals postpones healing by at least an hour.'
+    'Discard the staged changes. If the plan is already running, changes that have taken effect in the ring are kept, and the rest are undone. Aborting a healing plan postpones healing by at least an hour.'
   )
 }

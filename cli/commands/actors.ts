@@ -27,10 +27,13 @@ export interface ActorFlags extends AdminFlags {
  * @param isChange whether the command changes the actor. If so, `--host` is required, since otherwise any host might answer
  */
 function addActorOptions(command: Command, isChange = false): Command {
-  const host = new Option('--host <NAME>', `the host of the actor${isChange ? '' : ' (default: the first that answers)'}`)
+  const host = new Option(
+    '--host <NAME>',
+    `the host on which the actor runs${isChange ? '' : ' (default: the first host that responds)'}`
+  )
   return addAdminOptions(
     command
-      .argument('ACTOR', 'its name as in the tree, or THREAD.NAME if several threads have an actor of that name')
+      .argument('ACTOR', 'name of the actor as shown in the tree, or THREAD.NAME if several threads have an actor with that name')
       .addOption(host.makeOptionMandatory(isChange))
   )
 }
@@ -50,27 +53,27 @@ function defineChanges(command: Command, terminal: Terminal): void {
   const restart = command
     .command('restart')
     .summary('restart one actor')
-    .description('Restart one actor, with those that depend on it. They complete their work in progress first, for at most 5 s.')
+    .description('Restart an actor and the actors that depend on it. They first get up to 5 s to finish their work in progress.')
   addActorOptions(restart, true).action((actor: string, flags: ActorFlags) => change(terminal, actor, flags, 'actor-restart', {}))
 
   const suspend = command
     .command('suspend')
-    .summary('suspend one actor for a while')
-    .description('Let the messages of one actor wait, up to the limit of its mailbox. The suspension ends by itself.')
+    .summary('suspend one actor temporarily')
+    .description('Suspend an actor. Its messages are queued, up to the limit of its mailbox. The suspension ends automatically.')
     .addOption(
       wholeOption('--seconds <S>', 'length of the suspension in seconds', 1, limits.suspensionSecondsMax).default(
         suspensionSeconds
       )
     )
-    .option('--force', 'although others depend on the actor')
+    .option('--force', 'suspend the actor even if others depend on it')
   addActorOptions(suspend, true).action((actor: string, flags: SuspendFlags) =>
     change(terminal, actor, flags, 'actor-suspend', { seconds: flags.seconds, force: flags.force === true })
   )
 
   const resume = command
     .command('resume')
-    .summary('end the suspension of one actor')
-    .description('End the suspension of one actor now. It then handles the messages that have waited.')
+    .summary('resume a suspended actor')
+    .description('Resume a suspended actor immediately. It then handles its queued messages.')
   addActorOptions(resume, true).action((actor: string, flags: ActorFlags) => change(terminal, actor, flags, 'actor-resume', {}))
 }
 
@@ -109,15 +112,18 @@ function defineWatch(command: Command, terminal: Terminal): void {
     .command('watch')
     .summary('watch the messages of one actor')
     .description(
-      'Watch the messages that one actor handles: their kinds, senders and sizes, and how long they waited and took. Their contents are never shown.'
+      'Watch the messages that an actor handles. Shows the kind, sender and size of each message, how long it was queued, and how long it took to handle. Message contents are never shown.'
     )
     .addOption(
       wholeOption('--seconds <S>', 'how long to watch, in seconds', 1, limits.watchSecondsMax).default(watchDefaults.seconds)
     )
     .addOption(
-      wholeOption('--messages <N>', 'messages to list; all are counted by kind', 0, limits.watchedMessagesMax).default(
-        watchDefaults.messages
-      )
+      wholeOption(
+        '--messages <N>',
+        'number of messages to list; the counts by kind include all messages',
+        0,
+        limits.watchedMessagesMax
+      ).default(watchDefaults.messages)
     )
   addActorOptions(watch).action((actor: string, flags: WatchFlags) =>
     withCluster(terminal, flags, async cluster => {
@@ -173,18 +179,20 @@ interface Flags extends AdminFlags {
 }
 
 export const notes = {
-  restart: 'Meanwhile they take no new work, and clients use other hosts. The restart does not count as a failure.',
-  suspend: 'It also ends when the actor restarts. gossip-agent is never suspended, because its host would be considered down.'
+  restart:
+    'While these actors restart, they accept no new work, and clients use other hosts. The restart does not count as a failure.',
+  suspend:
+    'A suspension also ends when the actor restarts. gossip-agent cannot be suspended, because its host would be considered down.'
 }
 
 /** `actors` means `actors list`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Show a host’s tree of actors, or a single actor. The default subcommand is list.')
+  command.description('Show a host’s supervision tree, or inspect and control a single actor. The default subcommand is list.')
   const list = command
     .command('list', { isDefault: true })
-    .summary('show a host’s tree of actors')
-    .description('Show the supervision tree of a host, with mailboxes, restarts and last crashes.')
-    .option('--host <NAME>', 'the host to ask (default: the first that answers)')
+    .summary('show a host’s supervision tree')
+    .description('Show the supervision tree of a host, with mailbox sizes, restart counts and recent crashes.')
+    .option('--host <NAME>', 'the host to ask (default: the first host that responds)')
     .option('-a, --all', 'list every actor')
   addAdminOptions(list).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
@@ -291,7 +299,7 @@ function defineShow(command: Command, terminal: Terminal): void {
   const show = command
     .command('show')
     .summary('show the state of one actor')
-    .description('Show one actor: its mailbox, a part of what it holds in memory, and its last crashes.')
+    .description('Show an actor’s mailbox, part of its in-memory state, and its recent crashes.')
   addActorOptions(show).action((actor: string, flags: ActorFlags) =>
     withCluster(terminal, flags, async cluster => {
       const reply = await cluster.admin('actor-show', placeOf(actor, flags), flags.timeout)

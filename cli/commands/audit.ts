@@ -26,22 +26,24 @@ interface Flags extends AdminFlags {
 const verifyMs = 15_000
 
 export const notes = `
-With --verify, the exit status is 1 if a file was changed or a host does not answer. --json prints an object for each entry,
-with the members of /api/v1/audit.`
+With --verify, the exit status is 1 if an audit file has been modified or a host does not respond. --json prints one object per
+entry, with the same members as /api/v1/audit.`
 
 /** Shows operator actions and refused requests. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .description('Show what operators did, and whose credentials were refused, on all hosts. Each host keeps its own on disk.')
-    .option('--host <NAME>', 'only this host')
-    .option('--since <AGE>', 'only entries since then: 90s, 10m, 2h, 1d, or a time in ISO 8601')
-    .option('--until <AGE>', 'only entries until then')
-    .addOption(new Option('--kind <KIND>', 'only acts, or only refusals').choices(auditKinds))
-    .option('--grep <TEXT>', 'only entries that contain this text, in any case')
+    .description('Show operator actions and rejected credentials from all hosts. Each host stores its own audit log on disk.')
+    .option('--host <NAME>', 'show only entries from this host')
+    .option('--since <AGE>', 'show only entries since this time: an age such as 90s, 10m, 2h or 1d, or an ISO 8601 timestamp')
+    .option('--until <AGE>', 'show only entries up to this time, in the same format as --since')
+    .addOption(new Option('--kind <KIND>', 'show only operator actions, or only refusals').choices(auditKinds))
+    .option('--grep <TEXT>', 'show only entries that contain this text, ignoring case')
     .addOption(
-      wholeOption('-n, --limit <N>', 'at most this many entries', 1, limits.auditEntriesShownMax).default(auditEntriesDefault)
+      wholeOption('-n, --limit <N>', 'maximum number of entries to show', 1, limits.auditEntriesShownMax).default(
+        auditEntriesDefault
+      )
     )
-    .option('--verify', 'check instead whether the files of the hosts were changed')
+    .option('--verify', 'check whether the hosts’ audit files have been modified, instead of listing entries')
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.verify === true) refuseUnused(command, ['--since', '--until', '--kind', '--grep', '--limit'], 'with --verify')
     checkAges(terminal, flags)

@@ -41,17 +41,18 @@ const mebibyte = 1024 * 1024
 
 export const notes = {
   create: `
-If a partition could not be read, or the command was interrupted, there is no backup, and the exit status is 1. The hosts
-record the time of a backup for their metrics, unless it is partial, holds one bucket, or fails --verify.
+If a partition cannot be read or the command is interrupted, no backup is created and the exit status is 1. The hosts report the
+time of the backup in their metrics, unless it is partial, covers only one bucket, or fails --verify.
 
 --json prints {id, parent, cluster, cluster_id, bucket, began, ended, partitions, records, tombstones, bytes, proven_partitions,
 unread, away_datacenters, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
   verify: `
 --json prints {cuts, segments, records, bytes, unused_segments, damages: [{cut, partition, file, what}], interrupted}.`,
-  list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.',
+  list: '--json prints {cuts}. Each entry has the same form as the output of carillon backup create, without the counts of what was read.',
   prune: `
-Each cluster and each --bucket has its own count. A backup that is partial or lacks a file does not count. While a backup is running,
-or if a manifest cannot be read, nothing is deleted and the exit status is 1. Files that no backup wrote always stay.
+--keep applies separately to each cluster, and to the backups of each single bucket. Backups that are partial or have a missing
+file do not count toward it. If a backup is running or a manifest cannot be read, nothing is deleted and the exit status is 1.
+Files that were not written by a backup are never deleted.
 
 --json prints {dry_run, kept, deleted, files, bytes}; kept and deleted are the ids of backups.`
 }
@@ -66,40 +67,47 @@ export function define(command: Command, terminal: Terminal): void {
     .command('verify')
     .summary('check every file of a backup')
     .description(
-      'Check everything that a restore reads: the hash of each file, the checksum of each record, and the Merkle root of each partition. Prints what is damaged, and exits with status 1 if anything is.'
+      'Check everything that a restore would read: the hash of each file, the checksum of each record, and the Merkle root of each partition. If anything is damaged, the command lists it and exits with status 1.'
     )
-    .argument('DIR', 'directory of the backup')
+    .argument('DIR', 'the backup directory')
   addReadOptions(verify).action((path: string, flags: ReadFlags) => verifyCuts(terminal, new BackupDirectory(path), flags))
   const list = command
     .command('list')
     .summary('list the backups in a directory')
-    .description('List the backups in a directory, the oldest first.')
-    .argument('DIR', 'directory of the backup')
-    .option('--json', 'print JSON')
+    .description('List the backups in a directory, oldest first.')
+    .argument('DIR', 'the backup directory')
+    .option('--json', 'print the output as JSON')
   list.action((path: string, flags: ReadFlags) => listCuts(terminal, new BackupDirectory(path), flags))
   command
     .command('prune')
     .summary('delete old backups')
-    .description('Delete all but the latest backups, and the files that no remaining one needs.')
-    .argument('DIR', 'directory of the backup')
-    .addOption(wholeOption('--keep <N>', 'good backups to keep', 1, 100_000).makeOptionMandatory())
-    .option('--dry-run', 'report what would be deleted, and delete nothing')
-    .option('--json', 'print JSON')
+    .description('Delete all but the latest backups, along with the files that the remaining backups do not need.')
+    .argument('DIR', 'the backup directory')
+    .addOption(wholeOption('--keep <N>', 'number of complete backups to keep', 1, 100_000).makeOptionMandatory())
+    .option('--dry-run', 'show what would be deleted without deleting anything')
+    .option('--json', 'print the output as JSON')
     .action((path: string, flags: PruneFlags) => pruneCuts(terminal, new BackupDirectory(path), flags))
 }
 
 function addReadOptions(command: Command): Command {
-  return command.option('--cut <ID>', 'only this backup (default: all)').option('--json', 'print JSON')
+  return command
+    .option('--cut <ID>', 'verify only the backup with this ID (default: all)')
+    .option('--json', 'print the output as JSON')
 }
 
 /** `--in-flight` and `--rate`, shared by backup and restore. */
 export function addPaceOptions(command: Command): Command {
   return command
-    .addOption(wholeOption('--in-flight <N>', 'partitions to process at once', 1, 64).default(backupDefaults.inFlightMax))
     .addOption(
-      wholeOption('--rate <MIB>', 'most MiB per second; less while the hosts are busy', 1, 1024).default(
-        backupDefaults.bytesPerSecond / mebibyte
-      )
+      wholeOption('--in-flight <N>', 'number of partitions to process at once', 1, 64).default(backupDefaults.inFlightMax)
+    )
+    .addOption(
+      wholeOption(
+        '--rate <MIB>',
+        'maximum rate in MiB per second; the command slows down while the hosts are busy',
+        1,
+        1024
+      ).default(backupDefaults.bytesPerSecond / mebibyte)
     )
 }
 
@@ -108,17 +116,17 @@ function defineCreate(command: Command, terminal: Terminal): void {
     .command('create', { isDefault: true })
     .summary('back up the cluster')
     .description(
-      'Write a backup of the cluster: every write acknowledged before it began, and possibly some later ones. It appears in the directory only when it is complete.'
+      'Back up the cluster. The backup contains every write that was acknowledged before it began, and possibly some later ones. It appears in the directory only when it is complete.'
     )
-    .argument('DIR', 'directory of the backup, created if missing')
-    .option('-i, --incremental', 'add to the latest backup: read and write only what has changed')
-    .option('--verify', 'read the new backup again and check it, with the files that it shares with earlier ones')
+    .argument('DIR', 'the backup directory, which is created if it does not exist')
+    .option('-i, --incremental', 'read and write only what has changed since the latest backup')
+    .option('--verify', 'verify the new backup afterwards, including the files that it shares with earlier backups')
     .option('--resume', 'continue an interrupted backup')
-    .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
+    .option('-b, --bucket <NAME>', 'include only this bucket, and leave out the users', bucketName)
     .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')
-    .option('--partial', 'continue without hosts that may hold the only copy of a write, and report them')
+    .option('--partial', 'continue even if unavailable hosts may hold the only copy of a write, and report those hosts')
     .addOption(
-      wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(
+      wholeOption('--patience <SECONDS>', 'how long to retry a partition that cannot be read, in seconds', 0, 86_400).default(
         backupDefaults.patienceMs / 1_000
       )
     )

@@ -56,14 +56,15 @@ const hostsMax = 16
 const connectionFlags = ['--token', '--token-file', '--tls-ca', '--tls-cert', '--tls-key', '--cluster', '--connect-timeout']
 
 export const notes = `
-Failed operations are counted by code, and make the exit status 1. CPU covers only processes on this machine. A peer whose
-program is missing is skipped (Debian: redis-server, etcd-server, nats-server). If a peer does not start, it is skipped too, and
-the exit status is 1.
+Failed operations are counted by error code, and result in exit status 1. CPU figures cover only processes on this machine. A
+peer is skipped if its program is not installed (Debian packages: redis-server, etcd-server, nats-server). A peer that fails to
+start is also skipped, but then the exit status is 1.
 
 --json prints {run, machine, value_bytes, keys, zipf, seconds, rounds, systems: [{system, version, less}], rows: [{system, door,
 mode, promise, op, in_flight, rate, throughput, p50_ms, p90_ms, p99_ms, p999_ms, max_ms, cpu_us_per_op: {client, hosts, nats,
 peer}, operations, errors, errors_by_code, throughput_of_rounds, figures_of_rounds}]}. run is full, quick or sustained. mode is
-empty for the usual way to use a system. A peer has a door only if it was asked over HTTP. Unknown figures are null.
+empty if the system was used in its usual way. For a peer, door is set only if it was accessed over HTTP. Unknown figures are
+null.
 
 --peers adds skipped: [{peer, reason, is_failure}], ratios: [{door, peer, peer_door, peer_mode, op, in_flight, rate, throughput,
 p50, p99, cpu, spread}] and targets: [{what, in_flight, figure, wanted, must, goal, ratio, min, max, outcome, why}].
@@ -73,7 +74,7 @@ errors}], median, slowest, rest: {seconds, is_reached}, cpu_us_per_op_after_load
 
 export function define(command: Command, terminal: Terminal): void {
   command.description(
-    'Measure throughput, latency and CPU per operation. Without --servers, it starts a temporary cluster and removes it afterwards.'
+    'Measure throughput, latency and CPU per operation. Without --servers, the command starts a temporary cluster and removes it afterwards.'
   )
   addLoadOptions(command)
   addStoreOptions(command)
@@ -109,19 +110,19 @@ export function define(command: Command, terminal: Terminal): void {
 function addLoadOptions(command: Command): void {
   command
     .addOption(
-      new Option('--op <OPS>', 'operations to measure: put, get, mixed, separated by commas')
+      new Option('--op <OPS>', 'comma-separated operations to measure: put, get, mixed')
         .default(['put', 'get'], 'put,get')
         .argParser(operationsOf)
     )
     .addOption(
-      new Option('--in-flight <NUMBERS>', 'numbers of operations in flight, separated by commas')
+      new Option('--in-flight <NUMBERS>', 'comma-separated concurrency levels to measure, as numbers of operations in flight')
         .default([1, 64, 256], '1,64,256')
         .argParser(numbersOf)
     )
     .addOption(
       wholeOption(
         '--rate <N>',
-        'start N operations per second regardless of replies, rather than keep a fixed number in flight',
+        'start N operations per second without waiting for replies, instead of keeping a fixed number in flight',
         1,
         10_000_000
       )
@@ -129,27 +130,36 @@ function addLoadOptions(command: Command): void {
     .addOption(
       wholeOption(
         '--also-rate <N>',
-        'after the numbers in flight, also measure at N operations per second',
+        'after the --in-flight levels, also measure at a fixed rate of N operations per second',
         1,
         10_000_000
       ).conflicts('rate')
     )
-    .addOption(wholeOption('--value-bytes <BYTES>', 'size of the values', 0, limits.pairBytesCeiling).default(100))
+    .addOption(wholeOption('--value-bytes <BYTES>', 'size of each value', 0, limits.pairBytesCeiling).default(100))
     .addOption(
-      wholeOption('--keys <N>', 'number of keys, all stored before the first measurement', 1, 10_000_000).default(10_000)
+      wholeOption('--keys <N>', 'number of keys, all of which are written before the first measurement', 1, 10_000_000).default(
+        10_000
+      )
     )
-    .addOption(numberOption('--zipf <SKEW>', 'Zipf skew of the choice of keys; YCSB uses 0.99 (default: uniform)', 0, 3))
-    .addOption(numberOption('--read-share <SHARE>', 'share of gets in the mixed operation (default: 0.5)', 0, 1))
+    .addOption(
+      numberOption(
+        '--zipf <SKEW>',
+        'skew of the Zipf distribution from which keys are chosen; YCSB uses 0.99 (default: uniform)',
+        0,
+        3
+      )
+    )
+    .addOption(numberOption('--read-share <SHARE>', 'fraction of gets in the mixed workload (default: 0.5)', 0, 1))
     .addOption(
       new Option(
         '--quick',
-        'finish within two minutes, --peers included: 1 and 64 in flight, rounds of 1 s. A first look, not figures to rely on'
+        'get a rough estimate within two minutes, even with --peers: uses 1 and 64 operations in flight and rounds of 1 s'
       ).conflicts(['seconds', 'rounds', 'sustained'])
     )
     .addOption(
       numberOption(
         '--sustained <MINUTES>',
-        'run one load for this many minutes instead of rounds, and report it by intervals. CPU is counted until the hosts are idle again. Defaults change to --op put, --in-flight 256, and more keys than a memory table holds',
+        'run one workload for this many minutes instead of in rounds, and report each interval. CPU time is counted until the hosts are idle again. The defaults change to --op put, --in-flight 256, and more keys than fit in a memory table',
         0.05,
         1_440
       ).conflicts(['seconds', 'rounds'])
@@ -159,7 +169,7 @@ function addLoadOptions(command: Command): void {
     .addOption(
       numberOption(
         '--warm-hosts <S>',
-        'before measuring, give the hosts the first load for this many seconds with each operation and door; new hosts need about 8',
+        'before measuring, warm up the hosts at the first load level for this many seconds per operation and interface; new hosts need about 8',
         0,
         600
       ).conflicts(['quick', 'sustained'])
@@ -171,24 +181,43 @@ function addStoreOptions(command: Command): void {
     .addOption(
       new Option(
         '--door <DOORS>',
-        'how to reach the store, separated by commas: client (TypeScript), nats, thread (NATS at the port of a data thread), http (default: client)'
+        'comma-separated interfaces to measure: client (TypeScript), nats, thread (NATS on the port of a data thread), http (default: client)'
       ).argParser(text => namesOf(text, doorNames))
     )
-    .addOption(wholeOption('-r, --read <N>', 'replicas that a get waits for (default: the bucket’s)', 1, limits.replicasMax))
-    .addOption(wholeOption('-w, --write <N>', 'replicas that a put waits for (default: the bucket’s)', 1, limits.replicasMax))
-    .addOption(new Option('--durability <LEVEL>', 'what a replica does before it acknowledges').choices(['flushed', 'committed']))
+    .addOption(
+      wholeOption(
+        '-r, --read <N>',
+        'number of replicas that a get waits for (default: the bucket’s setting)',
+        1,
+        limits.replicasMax
+      )
+    )
+    .addOption(
+      wholeOption(
+        '-w, --write <N>',
+        'number of replicas that a put waits for (default: the bucket’s setting)',
+        1,
+        limits.replicasMax
+      )
+    )
+    .addOption(
+      new Option('--durability <LEVEL>', 'how durable a write must be before a replica acknowledges it').choices([
+        'flushed',
+        'committed'
+      ])
+    )
     .addOption(
       new Option('--reads-from <WHO>', 'whether gets go to the owners of a key or to a coordinator (default: owners)').choices(
         askedNames
       )
     )
-    .addOption(new Option('--acks-from <WHO>', 'accepted, and without effect').choices(askedNames))
+    .addOption(new Option('--acks-from <WHO>', 'accepted for compatibility; has no effect').choices(askedNames))
     .addOption(bucketOption().default('bench'))
-    .addOption(wholeOption('--hosts <N>', 'hosts of the temporary cluster', 1, hostsMax).default(hostsDefault))
+    .addOption(wholeOption('--hosts <N>', 'number of hosts in the temporary cluster', 1, hostsMax).default(hostsDefault))
     .addOption(
       new Option(
         '--peers <NAMES>',
-        `also measure these stores, in alternating rounds, and check the targets: ${peerNames.join(', ')}, separated by commas. Each runs three replicas in a temporary directory, from the programs installed on this machine`
+        `also measure other stores in alternating rounds, and check the performance targets. Any of ${peerNames.join(', ')}, separated by commas. Each runs three replicas in a temporary directory, using the programs installed on this machine`
       ).argParser(text => namesOf(text, peerNames))
     )
     .option('--plot <FILE>', 'plot throughput and CPU per operation in an SVG file')

@@ -23,7 +23,7 @@ interface Flags extends ConnectionFlags {
   readonly ignoreRoom?: boolean
 }
 
-const ignoreRoomHelp = 'raise n even if the disks are expected to lack room for the further copies'
+const ignoreRoomHelp = 'skip the check that the disks have enough free space for a higher n'
 
 /** `bucket get NAME`, `bucket set NAME PROPERTY=VALUE…`, `bucket reset NAME [PROPERTY…]` and `bucket drop NAME`. */
 export function define(command: Command, terminal: Terminal): void {
@@ -41,7 +41,7 @@ export function define(command: Command, terminal: Terminal): void {
   const set = command
     .command('set')
     .summary('set some of a bucket’s properties')
-    .description('Set some properties and leave the others unchanged. Every host knows them within moments.')
+    .description('Set the given properties and leave the others unchanged. The change reaches all hosts within moments.')
     .argument('NAME', 'name of the bucket', bucketName)
     .argument(
       'PROPERTY=VALUE...',
@@ -57,8 +57,8 @@ export function define(command: Command, terminal: Terminal): void {
   })
   const reset = command
     .command('reset')
-    .summary('reset a bucket’s properties, all or some')
-    .description('Reset the named properties of a bucket, or all of them, to the cluster’s defaults. The stored values stay.')
+    .summary('reset some or all of a bucket’s properties')
+    .description('Reset the named properties of a bucket, or all of them, to the cluster’s defaults. Stored values are kept.')
     .argument('NAME', 'name of the bucket', bucketName)
     .argument('[PROPERTY...]', `${propertyNames.join(', ')}; default: all`)
     .option('--ignore-room', ignoreRoomHelp)
@@ -75,9 +75,9 @@ export function define(command: Command, terminal: Terminal): void {
   const drop = command
     .command('drop')
     .summary('delete a bucket’s keys and properties')
-    .description('Delete all keys of a bucket, and its properties. This cannot be undone, so the command asks first.')
+    .description('Delete all keys and properties of a bucket. This cannot be undone, so the command asks for confirmation.')
     .argument('NAME', 'name of the bucket', bucketName)
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
   addAdminOptions(drop, stepMsDefault).action(async (bucket: string, flags: Flags) => {
     if (flags.yes !== true)
       await confirm(terminal, `Delete the bucket ${bucket} with all its keys?`, `the bucket ${bucket} was not dropped`)

@@ -9,8 +9,8 @@ import { tableOf } from '../text/table.ts'
 const timeoutMsDefault = 10_000
 
 export const notes = `
-Replicas count once. Most counts are stored, but buckets with expiring values may be read; hosts keep the result for ten
-seconds.`
+Each key is counted once, regardless of its number of replicas. Most figures come from stored counters, but buckets with expiring
+values may have to be scanned. Hosts cache the result for ten seconds.`
 
 export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command, timeoutMsDefault).action((flags: AdminFlags) =>

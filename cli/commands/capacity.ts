@@ -17,7 +17,7 @@ import { joined, labelled } from '../text/wrapping.ts'
 type Flags = CapacityPlan & { readonly formulae?: boolean; readonly json?: boolean }
 
 const requiredOptions: readonly (readonly [CapacityFigure, flags: string, description: string, QuantityUnit])[] = [
-  ['keys', '--keys <N>', 'number of keys today', 'count'],
+  ['keys', '--keys <N>', 'current number of keys', 'count'],
   ['keyBytes', '--key-bytes <BYTES>', 'average size of a key', 'bytes'],
   ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as clients send it', 'bytes'],
   ['readsPerSecond', '--reads-per-second <N>', 'gets per second at peak', 'count'],
@@ -31,45 +31,54 @@ const defaultedOptions: readonly (readonly [
   QuantityUnit,
   string
 ])[] = [
-  ['n', '--n <N>', 'replicas of each key', 'count', ''],
-  ['r', '--r <N>', 'replicas that answer a get', 'count', ''],
-  ['w', '--w <N>', 'replicas that acknowledge a put (every put still goes to all)', 'count', ''],
-  ['growthPerYear', '--growth-per-year <SHARE>', 'yearly growth of keys and rates', 'share', '0'],
-  ['years', '--years <N>', 'years that the cluster has to last', 'count', '0'],
-  ['compressTo', '--compress-to <SHARE>', 'size of a record after compression: about 50% for JSON', 'share', ''],
-  ['hotShare', '--hot-share <SHARE>', 'share of the data that must fit into the page cache', 'share', ''],
-  ['listedShare', '--listed-share <SHARE>', 'share of the keys in buckets that are listed often', 'share', '0'],
-  ['expiringShare', '--expiring-share <SHARE>', 'share of the keys in buckets with expiring values', 'share', '0'],
-  ['deletedShare', '--deleted-share <SHARE>', 'share of the keys that is deleted but not yet purged', 'share', '0'],
+  ['n', '--n <N>', 'number of replicas of each key', 'count', ''],
+  ['r', '--r <N>', 'number of replicas that must respond to a get', 'count', ''],
+  ['w', '--w <N>', 'number of replicas that must acknowledge a put (every put is still sent to all replicas)', 'count', ''],
+  ['growthPerYear', '--growth-per-year <SHARE>', 'yearly growth in the number of keys and in request rates', 'share', '0'],
+  ['years', '--years <N>', 'number of years to plan for', 'count', '0'],
   [
-    'shortLivedShare',
-    '--short-lived-share <SHARE>',
-    'share of the writes whose new key later expires or is deleted',
+    'compressTo',
+    '--compress-to <SHARE>',
+    'compressed size of a record relative to its original size; about 50% for JSON',
     'share',
     ''
   ],
-  ['rewritten', '--rewritten <SHARE>', 'share of the keys that is overwritten through other replicas', 'share', ''],
-  ['failures', '--failures <N>', 'hosts that may be down while the others carry the full load', 'count', ''],
-  ['hostCpu', '--host-cpu <CORES>', 'CPU cores of a host', 'count', ''],
-  ['hostMemory', '--host-memory <BYTES>', 'memory of a host', 'bytes', '16GB'],
-  ['hostDisk', '--host-disk <BYTES>', 'disk of a host', 'bytes', '500GB'],
-  ['hostIops', '--host-iops <N>', 'reads and writes per second of a host’s disk', 'count', ''],
-  ['hostNetwork', '--network <RATE>', 'network bandwidth of a host, one way, such as 10Gbit', 'network', '1Gbit'],
-  ['cpuUse', '--cpu-use <SHARE>', 'highest share of CPU to use: latency grows beyond it', 'share', ''],
-  ['memoryUse', '--memory-use <SHARE>', 'highest share of memory to use', 'share', ''],
-  ['diskUse', '--disk-use <SHARE>', 'highest share of disk space to use', 'share', ''],
-  ['iopsUse', '--iops-use <SHARE>', 'highest share of disk operations to use', 'share', ''],
-  ['networkUse', '--network-use <SHARE>', 'highest share of network bandwidth to use', 'share', '']
+  ['hotShare', '--hot-share <SHARE>', 'share of the data that must fit into the page cache', 'share', ''],
+  ['listedShare', '--listed-share <SHARE>', 'share of the keys in buckets that are listed often', 'share', '0'],
+  ['expiringShare', '--expiring-share <SHARE>', 'share of the keys in buckets with expiring values', 'share', '0'],
+  ['deletedShare', '--deleted-share <SHARE>', 'share of the keys that are deleted but not yet purged', 'share', '0'],
+  [
+    'shortLivedShare',
+    '--short-lived-share <SHARE>',
+    'share of the writes that create a key which later expires or is deleted',
+    'share',
+    ''
+  ],
+  ['rewritten', '--rewritten <SHARE>', 'share of the keys that are overwritten through other replicas', 'share', ''],
+  ['failures', '--failures <N>', 'number of hosts that may be down while the others carry the full load', 'count', ''],
+  ['hostCpu', '--host-cpu <CORES>', 'CPU cores per host', 'count', ''],
+  ['hostMemory', '--host-memory <BYTES>', 'memory per host', 'bytes', '16GB'],
+  ['hostDisk', '--host-disk <BYTES>', 'disk space per host', 'bytes', '500GB'],
+  ['hostIops', '--host-iops <N>', 'disk operations per second (IOPS) per host', 'count', ''],
+  ['hostNetwork', '--network <RATE>', 'network bandwidth per host in each direction, such as 10Gbit', 'network', '1Gbit'],
+  ['cpuUse', '--cpu-use <SHARE>', 'maximum CPU utilization; latency increases above it', 'share', ''],
+  ['memoryUse', '--memory-use <SHARE>', 'maximum memory utilization', 'share', ''],
+  ['diskUse', '--disk-use <SHARE>', 'maximum disk space utilization', 'share', ''],
+  ['iopsUse', '--iops-use <SHARE>', 'maximum IOPS utilization', 'share', ''],
+  ['networkUse', '--network-use <SHARE>', 'maximum network utilization', 'share', '']
 ]
 
 export const notes = `
 Numbers may have units: 10M, 16GB, 512MiB, 1Gbit, 30%. The exit status is 1 if no cluster is large enough.
 
---json prints {hosts, hosts_if_asking_owners, forwarded_share, decided_by, partitions, per_host, use: {cpu, memory, disk, network, iops}, warnings, plan, formulae, constants}.`
+--json prints {hosts, hosts_if_asking_owners, forwarded_share, decided_by, partitions, per_host, use: {cpu, memory, disk,
+network, iops}, warnings, plan, formulae, constants}.`
 
 /** Contacts no cluster. Exits with status 1 if even the largest cluster is too small. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Estimate how many hosts a load needs, and the disk, memory, CPU and network of each. Contacts no cluster.')
+  command.description(
+    'Estimate how many hosts a workload needs, and how much disk space, memory, CPU and network bandwidth each will use. The command does not contact a cluster.'
+  )
   for (const [name, flags, description, unit] of requiredOptions) {
     const { least, most } = capacityBounds[name]
     command.addOption(renamed(quantityOption(flags, description, unit, least, most), name).makeOptionMandatory())
@@ -88,7 +97,10 @@ export function define(command: Command, terminal: Terminal): void {
   }
   command
     .addOption(
-      new Option('--caller <KIND>', 'how requests arrive: plain NATS at any host or at an owner, the TypeScript client, or HTTP')
+      new Option(
+        '--caller <KIND>',
+        'how clients send requests: plain NATS to any host or to an owner, the TypeScript client, or HTTP'
+      )
         .choices(callers)
         .default(capacityDefaults.caller)
     )
@@ -96,10 +108,10 @@ export function define(command: Command, terminal: Terminal): void {
       new Option('--key-order <ORDER>', 'order in which new keys arrive').choices(keyOrders).default(capacityDefaults.keyOrder)
     )
     .addOption(
-      new Option('--placement <KIND>', 'the cluster’s setting placement').choices(placements).default(capacityDefaults.placement)
+      new Option('--placement <KIND>', 'the cluster’s placement setting').choices(placements).default(capacityDefaults.placement)
     )
     .option('--formulae', 'show the formulae, and the source of each measured constant')
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .action(async (flags: Flags) => {
       const estimate = estimateOf(flags, [...doubts.values()])
       const warnings = [...doubts.values(), ...warningsOf(estimate)]

@@ -15,20 +15,24 @@ const daysDefault = 365
 const daysMax = 3_650
 
 export const notes = `
-Existing files are not overwritten: the command fails. The certificate of a host is also valid for localhost, 127.0.0.1 and ::1.
-A new authority is valid for 20 years.`
+The command fails rather than overwrite an existing file. Each host certificate is also valid for localhost, 127.0.0.1 and ::1. A
+new certificate authority is valid for 20 years.`
 
 /** `certificates DIR`: creates what a cluster needs for TLS, for operators who have no certificate authority of their own. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .argument('<DIR>', 'output directory; an authority that it already contains is reused')
+    .argument('<DIR>', 'output directory; if it already contains a certificate authority, that one is used')
     .description(
-      'Create a private authority (ca.pem, ca-key.pem), and a certificate and key for each host (HOST.pem, HOST-key.pem) and user (user-NAME.pem, user-NAME-key.pem), with openssl. Keep ca-key.pem away from the hosts.'
+      'Use openssl to create a private certificate authority (ca.pem, ca-key.pem), and a certificate and key for each host (HOST.pem, HOST-key.pem) and each user (user-NAME.pem, user-NAME-key.pem). Do not store ca-key.pem on the hosts.'
     )
-    .option('--hosts <NAMES>', 'addresses at which the hosts are reached, separated by commas', addressesOf)
-    .option('--user <NAME>', 'a user who logs in with the certificate instead of a token; may be repeated', oneMore)
-    .option('--cluster <NAME>', 'the cluster of the users', clusterOf, 'carillon')
-    .option('--san <NAMES>', 'names and addresses to add to the certificate of every host, separated by commas', addressesOf)
+    .option('--hosts <NAMES>', 'comma-separated addresses at which the hosts can be reached', addressesOf)
+    .option(
+      '--user <NAME>',
+      'create a certificate with which this user can log in instead of with a token; may be repeated',
+      oneMore
+    )
+    .option('--cluster <NAME>', 'name of the cluster that the users belong to', clusterOf, 'carillon')
+    .option('--san <NAMES>', 'comma-separated names and addresses to add to every host certificate', addressesOf)
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, daysMax).default(daysDefault))
     .action(async (directory: string, { hosts = [], user: users = [], cluster, san = [], days }: Flags) => {
       if (hosts.length === 0 && users.length === 0) throw new UsageError('there is nothing to create: give --hosts or --user')

@@ -16,15 +16,18 @@ interface Flags extends ConnectionFlags {
 }
 
 export const notes = `
-Standard error ends with the position at which --since continues. --json prints {op, key, value, context, position} for each
-change.`
+When the command ends, it prints its position to standard error. Pass that position to --since to continue from there. --json
+prints {op, key, value, context, position} for each change.`
 
 /** Prints changes with their values, and finally the position from which another run can continue. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
-    .option('-s, --since <POSITION>', 'continue from here; `first` for all keys and then their changes (default: now)')
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
+    .option(
+      '-s, --since <POSITION>',
+      'resume from this position; `first` prints all existing keys, followed by their changes (default: now)'
+    )
     .addOption(wholeOption('-n, --limit <N>', 'stop after this many changes (default: never)', 1, Number.MAX_SAFE_INTEGER))
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>

@@ -12,8 +12,9 @@ interface Flags extends AdminFlags {
   readonly prefix: string
 }
 
-export const notes = `--timeout limits each step, not the whole work. If the exit status is 1, some keys may be left: run the command again. With
---json it prints {bucket, deleted}.`
+export const notes = `
+--timeout applies to each step, not to the whole operation. If the exit status is 1, some keys may remain, so run the command
+again. --json prints {bucket, deleted}.`
 
 export function define(command: Command, terminal: Terminal): void {
   command.addOption(bucketOption()).requiredOption('-p, --prefix <TEXT>', 'delete the keys with this prefix; "" for all keys')

@@ -12,17 +12,18 @@ type Flags = AdminFlags & WaitFlags & { readonly ignoreRoom?: boolean }
 const withinSecondsDefault = 86_400
 
 export const notes = `
-With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}. If you
-interrupt the command, the hosts continue.
+With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}.
+Interrupting the command does not stop the plan.
 
---wait also follows a plan that is already in progress, and reports the result of one that ended within the last minute. It then
-warns that nothing was staged, and --json adds already: true, with 0 moved. In scripts, join staging and commit with &&.`
+--wait also follows a plan that is already running, and reports the result of a plan that ended within the last minute. In both
+cases it warns that nothing was staged, and --json adds already: true and reports 0 as moved. In scripts, chain the staging
+command and the commit with &&.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Carry out the staged changes in the order in which they were staged. Consecutive joins run together.')
+  command.description('Apply the staged changes in the order in which they were staged. Consecutive joins run together.')
   command.option('--ignore-room', ignoreRoomHelp)
-  addWaitOptions(command, 'wait until the plan is complete, and report what it waits for', withinSecondsDefault)
+  addWaitOptions(command, 'wait until the plan is complete, and report what it is waiting for', withinSecondsDefault)
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {

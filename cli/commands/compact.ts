@@ -25,21 +25,23 @@ const pollMs = 250
 const missesMax = 5
 
 export const notes = `
-The host copies its table, so its disk needs room for the bytes in use, or for one part of a divided table; otherwise it refuses. It continues if you interrupt the
-command. If it is already compacting, the command waits for that.
+Compaction copies the host’s table, so the disk needs free space for the bytes in use, or for one part if the table is divided.
+Otherwise the host refuses to compact. Interrupting the command does not stop the compaction. If the host is already compacting,
+the command waits for it to finish.
 
-New directories pack small records with dictionaries. --packing on makes an older one do so, and packs what it holds. Releases up
-to 0.4.0 then refuse the directory. --packing off unpacks it for them. Both last until the other is given.
+New data directories pack small records, which means compressing them with shared dictionaries. --packing on enables this for an
+older directory, and packs its existing records. Releases up to 0.4.0 cannot open a packed directory; --packing off unpacks it
+for them. Either choice stays in effect until you change it.
 
-A new directory divides its table into several files once it is large. --divide makes any directory do so now. There
-is no way back, and releases up to 0.6.0 refuse the directory.
+A new data directory divides its table into several files once it grows large. --divide does this immediately, for any directory.
+It cannot be undone, and releases up to 0.6.0 cannot open a divided directory.
 
 --json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}, and packing or divide if they were given.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
-    .description('Return the space that deleted values have left in the files of one host, while it serves.')
-    .option('--host <NAME>', 'the host to compact (default: the first that answers)')
+    .description('Reclaim the disk space that deleted values have left in a host’s files. The host continues to serve requests.')
+    .option('--host <NAME>', 'the host to compact (default: the first host that responds)')
     .addOption(new Option('--packing <MODE>', 'also pack or unpack its records').choices(['on', 'off']))
     .option('--divide', 'also divide its table into several files')
   addAdminOptions(command).action((flags: Flags) =>

@@ -14,14 +14,14 @@ const connectTimeoutMs = 500
 const answerTimeoutMs = 700
 
 const notes = `
-carillon has to be on the PATH. Install the script once:
+carillon must be on your PATH. Install the script once:
 
   bash  add to ~/.bashrc: source <(carillon completion bash)
   zsh   add to ~/.zshrc, after compinit: source <(carillon completion zsh)
   fish  carillon completion fish > ~/.config/fish/completions/carillon.fish
 
-Names come from the cluster that the command line or the environment names, if it answers within half a second. Secrets are
-never completed.`
+Host and bucket names are fetched from the cluster given on the command line or in the environment, if it responds within half a
+second. Secrets are never completed.`
 
 /** `completion`: prints a shell's completion script, or answers a query from that script. @param entries all commands */
 export function completionCommand(entries: () => readonly CommandEntry[]): CommandModule {
@@ -30,10 +30,10 @@ export function completionCommand(entries: () => readonly CommandEntry[]): Comma
     define(command, terminal) {
       command
         .description(
-          'Print a script that lets a shell complete commands, options, and names of hosts and buckets. The script asks this program each time, so it never has to be renewed.'
+          'Print a shell script that completes commands, options, host names and bucket names. The script calls carillon for each completion, so you never need to regenerate it.'
         )
         .addArgument(command.createArgument('SHELL', 'the shell').choices(shells))
-        .argument('[-]', 'complete the words of a command line, read from standard input, one a line')
+        .argument('[-]', 'read the words of a command line from standard input, one per line, and print their completions')
         .action(async (shell: Shell, dash: string | undefined) => {
           if (dash === undefined) return terminal.output.write(scripts[shell])
           if (dash !== '-') throw new UsageError(`${JSON.stringify(dash.slice(0, 80))} is not valid here: write - or nothing`)

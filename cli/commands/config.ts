@@ -18,7 +18,7 @@ interface Flags {
 export const notes = {
   print: '--json prints {settings: [{key, value, source}]}.',
   check:
-    '--json prints {ok, problems: [{key, source, text}], ignored_variables}. If ok, file names the file that was read, or is null. If a value seems to be in the wrong unit, there are also warnings: [{key, value, text}].'
+    '--json prints {ok, problems: [{key, source, text}], ignored_variables}. If the configuration is valid, file is the path of the file that was read, or null. If a value seems to be in the wrong unit, the output also has warnings: [{key, value, text}].'
 }
 
 /** `config print` and `config check`. */
@@ -30,7 +30,7 @@ export function define(command: Command, terminal: Terminal): void {
     .command('print')
     .summary('print every setting and its source')
     .description('Print every setting and its source. Secrets are masked.')
-  addHostOptions(print.option('--json', 'print JSON')).action(async ({ json, ...flags }: Flags & HostFlags) => {
+  addHostOptions(print.option('--json', 'print the output as JSON')).action(async ({ json, ...flags }: Flags & HostFlags) => {
     const printed = printedSettings(configurationOf(flags))
     const rows = printed.map(({ key, value, source }) => [key, shownValue(value), source])
     await terminal.output.write(
@@ -43,9 +43,9 @@ export function define(command: Command, terminal: Terminal): void {
     .command('check')
     .summary('check whether a host accepts the configuration')
     .description(
-      'Check whether a host accepts the configuration, and list each problem. The exit status is 0 if there is none, 1 otherwise.'
+      'Check whether a host accepts the configuration, and list each problem. The exit status is 0 if there are no problems, and 1 otherwise.'
     )
-  addHostOptions(check.option('--json', 'print JSON')).action(async ({ json, ...flags }: Flags & HostFlags) => {
+  addHostOptions(check.option('--json', 'print the output as JSON')).action(async ({ json, ...flags }: Flags & HostFlags) => {
     const found = checked(flags)
     const warnings = found instanceof ConfigurationError ? [] : settingWarnings(found.settings)
     if (json === true) {

@@ -11,16 +11,16 @@ interface Flags extends DirectoryFlags {
 }
 
 export const notes = `
-It listens on 127.0.0.1 only. The link contains a token that allows reading and changing all data until the command ends. While
-it runs, a program can open the store only with shared: true.
+The console listens only on 127.0.0.1. Its link contains a token that allows reading and changing all data until the command
+ends. While the console is running, a program can open the store only with shared: true.
 
 --json prints {url, http, token}; http is the address of the HTTP API.`
 
 export function define(command: Command, terminal: Terminal): void {
   addDirectoryOptions(command)
-    .description('Serve the web console for an embedded store, and print its link. Ctrl-C ends it.')
-    .addOption(wholeOption('--port <PORT>', 'port to listen on; 0 for any free one', 0, 65_535).default(0))
-    .option('--json', 'print JSON')
+    .description('Serve the web console for an embedded store, and print its link. Press Ctrl-C to stop.')
+    .addOption(wholeOption('--port <PORT>', 'port to listen on; 0 picks a free port', 0, 65_535).default(0))
+    .option('--json', 'print the output as JSON')
     .action((flags: Flags) => interruptible(terminal, signal => serve(terminal, flags, once(signal, 'abort'))))
 }
 

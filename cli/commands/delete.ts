@@ -23,10 +23,10 @@ export const notes = 'The exit status is 0 even if a key had no value.'
 /** Deleting a missing key succeeds: exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
   addKeyOptions(command)
-    .argument('KEY...', 'the key, or several')
+    .argument('KEY...', 'one or more keys')
     .option(
       '--context <TOKEN>',
-      'delete the versions that the read with this context returned (default: those that a quorum holds now)'
+      'delete only the versions returned by the read that gave this context (default: the versions that a quorum currently holds)'
     )
     .addOption(ifMatchOption())
   addDataOptions(command, 'write', true).action(async (texts: string[], flags: Flags) => {

@@ -22,13 +22,13 @@ const basePortDefault = 7070
 /** The highest port of a host is base + 850 + its number. */
 const basePortMax = 65_535 - 850 - hostsMax * datacentersMax
 
-export const notes = 'Hosts that die are restarted. With several datacenters, --hosts counts those of each.'
+export const notes = 'Hosts that crash are restarted. With several datacenters, --hosts is the number of hosts in each.'
 
 /** This is what `npm start` runs. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Run a local cluster until Ctrl-C, as npm start does. Its data is kept for the next start. If CARILLON_DEV_TOKEN is set, clients need that token.'
+      'Run a local cluster, as npm start does, until you press Ctrl-C. Its data is kept for the next start. If CARILLON_DEV_TOKEN is set, clients must send that token.'
     )
     .addOption(wholeOption('--hosts <N>', 'number of hosts', 1, hostsMax).default(hostsDefault))
     .addOption(
@@ -43,7 +43,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       wholeOption(
         '--base-port <PORT>',
-        'HTTP of host n is PORT + n, NATS PORT + 350 + n, routes PORT + 550 + n, monitor PORT + 750 + n, gateway PORT + 850 + n',
+        'host n uses PORT + n for HTTP, PORT + 350 + n for NATS, PORT + 550 + n for routes, PORT + 750 + n for monitoring, and PORT + 850 + n for its gateway',
         1,
         basePortMax
       ).default(basePortDefault)
@@ -51,7 +51,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       wholeOption(
         '--links-port <PORT>',
-        'the data thread of host n accepts NATS clients at PORT + n - 1 (default: the setting links.port, or any free ports)',
+        'the data thread of host n accepts NATS clients on PORT + n - 1 (default: the links.port setting, or any free ports)',
         1,
         65_535 - 64 - hostsMax * datacentersMax
       )

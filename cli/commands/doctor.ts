@@ -13,15 +13,16 @@ interface Flags extends DoctorFlags {
 }
 
 export const notes = `
-It changes nothing. A warning alone leaves the exit status at 0. If no host of the cluster runs on this machine, it also checks
-whether one could. Hosts that are away count as one problem, with their effects listed under it.
+The command changes nothing. If there are only warnings, the exit status is 0. If none of the cluster’s hosts runs on this
+machine, the command also checks whether one could run here. Hosts that are unavailable are reported as one problem, with their
+effects listed below it.
 
   CHECKED       PROBLEM                                        WARNING
   partitions    no quorum, or none if one more host fails      the same, although all hosts are up
   zones                                                        no quorum if one of several zones fails
   hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
-  newcomers     held back: no room, or a doubtful zone or dc   blocked by a host that is down
-  moves         wait for room on a disk
+  newcomers     held back: low disk, or a suspect zone or dc   blocked by a host that is down
+  moves         waiting for free disk space
   clients                                                      a fifth of the hosts get under half their share
   load                                                         100 requests refused for overload in a minute
   deletions                                                    purges or expiry are held up
@@ -33,23 +34,23 @@ whether one could. Hosts that are away count as one problem, with their effects 
   memory        under 5 % available                            under 10 %; swapped; too many parts
   limits        80 % of open files; under 1 GiB of addresses   60 %, or under 4096 files allowed
   kernel        under 1 GiB left with vm.overcommit_memory=2   net.core.somaxconn below 512
-  hints         over 10 minutes old, for a host that is up     for one that is down
+  hints         over 10 minutes old, for a host that is up     for a host that is down
   actors                                                       3 restarts, the last within the hour
   buckets       r or w above the number of hosts that are up   n above the number of hosts, or changing
   jobs          parked, failing for 2 minutes, or due for 5    failing or late; cannot be counted
   groups        paused; a key has been failing for 2 minutes   a key fails; 5 minutes behind; starts over
 
---json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
-cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. A remedy
-with commands also has ways: [{text, commands}]. Later releases may add codes; docs/findings.md lists those of this one.`
+--json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole cluster
+or this machine. Each effect is a separate finding, whose caused_by lists the unavailable hosts. If the remedy includes commands,
+the finding also has ways: [{text, commands}]. docs/findings.md lists the current codes, and later releases may add more.`
 
 /** Changes nothing. Exits with status 1 if there are problems; warnings alone leave it at 0. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Check the cluster, the machines of its hosts and this one, and print what is wrong, the worst first, each with its remedy. The exit status is 1 if something needs action.'
+      'Check the cluster, the machines that its hosts run on, and this machine. Findings are listed with the most severe first, each with a suggested fix. The exit status is 1 if something needs action.'
     )
-    .option('--config <FILE>', 'configuration of a host on this machine (default: carillon.yaml if it exists)')
+    .option('--config <FILE>', 'configuration file of a host on this machine (default: carillon.yaml if it exists)')
   addAdminOptions(command).action(async (flags: Flags) => {
     const facts = await doctorFacts(terminal, flags)
     const findings = findingsOf(facts)

@@ -14,7 +14,7 @@ type Flags = AdminFlags & KeyFlags
 const headings = ['HOST', 'STATE', 'FOUND', 'VERSION', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
 
 export const notes =
-  'It repairs nothing. For a deleted key, it says why the tombstone is still there; in --json, that is tombstone_waits.'
+  'The command does not repair anything. For a deleted key, it explains why the tombstone has not been purged yet (tombstone_waits in --json).'
 
 export function define(command: Command, terminal: Terminal): void {
   addKeyOptions(command).argument('KEY', 'the key')

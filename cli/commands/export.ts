@@ -21,22 +21,23 @@ interface Flags extends DataFlags {
 const inFlightDefault = 256
 
 export const notes = `
-carillon import restores the same keys, bytes and content types. Each value is read separately, so the export is not a snapshot.
-ttl is the remaining time, or 0 for a pair that never expires although its bucket has a ttl. Without --siblings, only the newest
-of concurrent values is exported. An import stores all siblings, unless you have changed value.
+carillon import restores the same keys, values and content types. Each value is read separately, so the export is not a snapshot.
+ttl is the remaining time to live, or 0 for a key that never expires even though its bucket has a ttl. If a key has concurrent
+values, only the newest is exported unless you pass --siblings. An import stores all exported siblings, unless you have edited
+the value member.
 
-The exit status is 1 if keys may be missing: some could not be read, or fewer than a majority of a partition’s owners listed its
-keys. With --consistency one, one owner is enough. Counts go to standard error, with --json as {exported, failed, with_siblings,
-coverage, interrupted}.`
+The exit status is 1 if keys may be missing, either because some could not be read or because fewer than a majority of a
+partition’s owners listed its keys. With --consistency one, a single owner is enough. Totals are printed to standard error; with
+--json, they have the form {exported, failed, with_siblings, coverage, interrupted}.`
 
 /** NDJSON goes to standard output; counts go to standard error, as JSON with `--json`. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
     .option('--siblings', 'export all versions of a key that has several, under "siblings", newest first')
-    .option('--strict', 'stop at the first partition that does not answer, rather than export the others first')
-    .addOption(wholeOption('--in-flight <N>', 'most reads in flight', 1, 1024).default(inFlightDefault))
+    .option('--strict', 'stop at the first partition that does not respond, instead of exporting the others first')
+    .addOption(wholeOption('--in-flight <N>', 'maximum number of reads in flight', 1, 1024).default(inFlightDefault))
   addDataOptions(command, 'read').action((flags: Flags) =>
     withCluster(
       terminal,

@@ -22,11 +22,11 @@ interface Flags extends DataFlags, KeyFlags {
 }
 
 export const notes = `
-A pipe or file gets the exact bytes of the value. If a key has no value, the exit status is 1. Of concurrent values the newest
-is printed, and standard error names the context that a put needs to replace them.
+If the output is a pipe or a file, it receives the exact bytes of the value. If a key has no value, the exit status is 1. If a
+key has concurrent values, the newest is printed, and standard error shows the context that a put needs to replace them all.
 
 --json prints {message, key, value, context, etag, consistency}, with siblings and receipt if there are any. A value that is
-neither JSON nor text is base64, with "encoding": "base64".`
+neither JSON nor text is encoded in base64, and marked with "encoding": "base64".`
 
 /**
  * The value's bytes go to standard output, unchanged unless it is a terminal; notes about them to standard error. Several keys are requested at once, and each
@@ -34,7 +34,7 @@ neither JSON nor text is base64, with "encoding": "base64".`
  */
 export function define(command: Command, terminal: Terminal): void {
   addKeyOptions(command)
-    .argument('KEY...', 'one or more keys; with several, each line has the key, a tab and the value')
+    .argument('KEY...', 'one or more keys; with several keys, each output line has the key, a tab and the value')
     .option('-a, --all', 'print every concurrent version, newest first, one per line')
   addDataOptions(command, 'read', true).action((texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))

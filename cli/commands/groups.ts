@@ -38,27 +38,29 @@ const timeoutMsDefault = 15_000
 const headings = ['GROUP', 'BUCKET', 'PREFIX', 'STATE', 'CONSUMERS', 'BEHIND', 'OLDEST', 'HOST']
 const failingHeadings = ['GROUP', 'BUCKET', 'PREFIX', 'FAILING KEY', 'ATTEMPTS', 'FAILING FOR']
 
-export const notes = `BEHIND is about how many changed keys a group has not confirmed, and OLDEST is the age of the first such change. A group
-that starts over also gets all existing keys. A group is failing while a change that a consumer began and did not confirm waits for
-another attempt. A second table names such keys, if your grants cover them. With --json, the list has each group's position.`
+export const notes = `
+BEHIND is the approximate number of changed keys that a group has not confirmed, and OLDEST is the age of the oldest of those
+changes. A group that starts over also receives all existing keys. A group is failing while a change that a consumer received but
+did not confirm is waiting to be retried. A second table lists the failing keys that your grants cover. With --json, the list
+includes each group's position.`
 
 export function define(command: Command, terminal: Terminal): void {
   const listing = command
     .command('list', { isDefault: true })
-    .summary('list the groups, and how far each is behind')
-    .option('-b, --bucket <NAME>', 'only the groups of this bucket', bucketName)
+    .summary('list the consumer groups and their lag')
+    .option('-b, --bucket <NAME>', 'list only the groups of this bucket', bucketName)
   addAdminOptions(listing, timeoutMsDefault).action((flags: ListFlags) => list(terminal, flags))
-  changeCommand(command, 'skip', 'give up on the failing change of one key')
-    .argument('KEY', 'the key, as the list shows it')
+  changeCommand(command, 'skip', 'skip the failing change of one key')
+    .argument('KEY', 'the key, as shown by the list subcommand')
     .action((group: string, text: string, flags: ChangeFlags) => {
       const key = keyOfArgument(text, false)
       const words = { part: `the failing change of ${keyLine(key)}`, verb: 'Skip', done: 'skipped', effect: effectOfSkip }
       return change(terminal, group, flags, { request: 'group-skip', members: shownKey(key), ...words })
     })
-  changeCommand(command, 'reset', 'move a group to another position, even while its consumers run')
+  changeCommand(command, 'reset', 'move a group to another position, even while its consumers are running')
     .requiredOption(
       '--to <POSITION>',
-      'now skips what is waiting; first delivers all existing keys; gap reports a gap before them; or a position'
+      'a position, or one of: now (skip the pending changes), first (deliver all existing keys), gap (report a gap, then deliver all existing keys)'
     )
     .action((group: string, { to, ...flags }: ChangeFlags & { readonly to: string }) => {
       const words = { verb: 'Reset', done: 'reset', effect: effectOfReset(to) }
@@ -76,8 +78,8 @@ function changeCommand(parent: Command, name: string, summary: string): Command 
     .summary(summary)
     .argument('GROUP', 'name of the group')
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'the prefix that its consumers follow')
-    .option('-y, --yes', 'do not ask')
+    .option('-p, --prefix <TEXT>', 'the key prefix that the group follows')
+    .option('-y, --yes', 'do not ask for confirmation')
   return addAdminOptions(command, timeoutMsDefault)
 }
 

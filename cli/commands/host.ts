@@ -15,17 +15,18 @@ import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 const startGraceMs = 10_000
 
 export const notes = `
-SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. A host that completes its leave
-also ends with 0. Exit status 3 means that an operator removed it, or that it had left before this start: do not start it again
-with this directory. If a start has not finished ${startGraceMs / 1_000} s after SIGINT or SIGTERM, the process ends at once, which loses no data.
+SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. A host that has finished leaving
+the cluster also exits with 0. Exit status 3 means that an operator removed the host, or that it had already left the cluster
+before it was started: do not start it again with this data directory. If the host is still starting ${startGraceMs / 1_000} s
+after SIGINT or SIGTERM, the process exits immediately. No data is lost in that case.
 
-Invalid settings end it with status 1. With CARILLON_INVALID_SETTINGS_STATUS=2 they end it with 2, so that a service manager can
-tell them from failures that a restart may fix.`
+If its settings are invalid, the host exits with status 1. Set CARILLON_INVALID_SETTINGS_STATUS=2 to get status 2 instead, so
+that a service manager can distinguish invalid settings from failures that a restart may fix.`
 
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
   command.description(
-    'Run one host until SIGINT or SIGTERM. Every setting can also be set in carillon.yaml or the environment: see docs/configuration.md.'
+    'Run one host until it receives SIGINT or SIGTERM. Every setting can also be set in carillon.yaml or the environment: see docs/configuration.md.'
   )
   addHostOptions(command).action(async (flags: HostFlags) => {
     const hangups = new Hangups()

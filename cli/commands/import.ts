@@ -36,7 +36,7 @@ const typeNames: readonly string[] = ['counter', 'set', 'map'] satisfies readonl
 function typedBucketsOption(): Option {
   return new Option(
     '--to <TYPE=BUCKET>',
-    'store strings that are whole numbers (counter), sets (set) or hashes (map) in a bucket of that type, not as JSON in --bucket; repeatable'
+    'store integer strings (counter), sets (set) or hashes (map) in a bucket of that type, instead of as JSON in --bucket; may be repeated'
   )
     .default({}, 'none')
     .argParser((text: string, before: TypedBuckets) => {
@@ -80,44 +80,48 @@ const ttlMax = 2 ** 31 - 1
 const databaseMax = 2 ** 31 - 1
 
 export const notes = `
-Pairs look like this:
+Each key-value pair is a JSON object:
 
   {"key": "session:1", "value": {"user": "alice"}, "ttl": 3600, "bucket": "sessions"}
   {"key_base64": "/wE=", "value_base64": "iVBORw==", "content_type": "image/png"}
 
-value is any JSON, and numbers keep all their digits. A ttl of 0 or -1 means no expiry. Other members get a warning. The text is
-UTF-8 or UTF-16, and may be larger than the memory. A pair may span several lines, and have up to 4 MiB. If all pairs name other
-buckets than --bucket, nothing is imported. A NATS backup goes to the bucket of its own name by default. Keys from etcd whose
-lease is not in the file are refused without --lease-ttl.
+value can be any JSON value, and numbers keep all their digits. A ttl of 0 or -1 means no expiry. Unknown members cause a
+warning. The file must be UTF-8 or UTF-16, and does not have to fit in memory. A pair may span several lines, and is limited to 4
+MiB. If every pair names a bucket other than --bucket, nothing is imported. By default, a NATS backup is imported into the bucket
+of the same name. Keys from etcd whose lease is not in the file are refused unless you pass --lease-ttl.
 
-Existing values are replaced, siblings included, so you can import a file again. Pairs of one key are stored in order. Temporary
-errors are retried up to five times; with --blind or --create only if the pair certainly was not stored. The import starts with
-64 pairs in flight, and adds more while the cluster answers within 250 ms.
+Existing values are replaced, including their siblings, so you can import the same file again. Pairs with the same key are stored
+in order. After a temporary error, a write is retried up to five times. With --blind or --create, it is retried only if the pair
+was definitely not stored. The import starts with 64 pairs in flight, and raises that number as long as the cluster responds
+within 250 ms.
 
-Invalid and refused pairs are named on standard error, and all others are stored. The exit status is 0 only if all were stored.
-Ctrl-C completes the writes in flight. --json prints {stored, refused, interrupted}, and an object for each refusal.`
+Invalid and refused pairs are reported on standard error, and all others are stored. The exit status is 0 only if every pair was
+stored. After Ctrl-C, the writes in flight are completed. --json prints {stored, refused, interrupted}, and an object for each
+refused pair.`
 
 /** Counts go to standard output, refusals and progress to standard error. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .argument(
       'FILE',
-      'NDJSON with one {"key": "…", "value": …} per line, or a JSON array of them; a dump of Redis (dump.rdb); JSON from “etcdctl get -w json”; the directory of “nats stream backup”. Files may be gzipped; - reads standard input'
+      'NDJSON with one {"key": "…", "value": …} per line, a JSON array of such objects, a Redis dump (dump.rdb), the output of “etcdctl get -w json”, or a directory written by “nats stream backup”. Files may be gzipped; - reads standard input'
     )
-    .addOption(bucketOption('bucket for pairs that name none'))
+    .addOption(bucketOption('bucket for pairs that do not name one'))
     .addOption(
       new Option('--into <NAME>', 'bucket for all pairs, even those that name another').argParser(bucketName).conflicts('bucket')
     )
-    .addOption(new Option('--from <FORMAT>', 'format of the file (default: what its first bytes say)').choices(importFormats))
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
-    .option('--blind', 'write without reading first: faster, but a key that has a value gets a sibling')
+    .addOption(
+      new Option('--from <FORMAT>', 'format of the file (default: detected from its first bytes)').choices(importFormats)
+    )
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
+    .option('--blind', 'write without reading first; this is faster, but adds a sibling if the key already has a value')
     .option('--create', 'refuse keys that already have a value')
     .option('--fail-if-empty', 'exit with status 1 if there are no pairs to import, instead of only warning')
-    .addOption(wholeOption('--in-flight <N>', 'most pairs in flight', 1, 1024).default(inFlightDefault))
+    .addOption(wholeOption('--in-flight <N>', 'maximum number of pairs in flight', 1, 1024).default(inFlightDefault))
     .addOption(
       wholeOption(
         '--ttl <SECONDS>',
-        'seconds to live for pairs without “ttl”; 0: they never expire (default: the bucket’s)',
+        'time to live in seconds for pairs without “ttl”; 0 means no expiry (default: the bucket’s setting)',
         0,
         ttlMax
       )
@@ -125,11 +129,23 @@ export function define(command: Command, terminal: Terminal): void {
   addDataOptions(command, 'write')
     .optionsGroup('From Redis:')
     .addOption(typedBucketsOption())
-    .addOption(wholeOption('--database <N>', 'number of the database (default: the first one that has keys)', 0, databaseMax))
-    .option('--numbers', 'write whole numbers in lists, sets, hashes and streams as JSON numbers, not as text')
+    .addOption(
+      wholeOption(
+        '--database <N>',
+        'number of the Redis database to import (default: the first one that has keys)',
+        0,
+        databaseMax
+      )
+    )
+    .option('--numbers', 'store integers in lists, sets, hashes and streams as JSON numbers instead of strings')
     .optionsGroup('From etcd:')
     .addOption(
-      wholeOption('--lease-ttl <SECONDS>', 'seconds to live for keys whose lease is not in the file; 0: for ever', 0, ttlMax)
+      wholeOption(
+        '--lease-ttl <SECONDS>',
+        'time to live in seconds for keys whose lease is not in the file; 0 means no expiry',
+        0,
+        ttlMax
+      )
     )
   command.action(async (path: string, flags: Flags) => {
     if (flags.blind === true && flags.create === true)

@@ -21,9 +21,9 @@ interface Flags extends DataFlags, KeyFlags {
 }
 
 export const notes = `
-Prints the new number. A key without a value counts as 0. If the value is not a whole number, nothing changes and the exit
+Prints the new number. A key without a value counts as 0. If the value is not an integer, nothing changes and the exit
 status is 1. If the error says that the outcome is indeterminate, the increment may have been applied, so repeating the command
-can count twice.
+may increment the value twice.
 
 In a plain bucket, a network partition can lose increments or return a number twice. Use a consistent bucket if the count must
 be exact. For a bucket of counters, use carillon update.
@@ -33,10 +33,11 @@ if the value does not expire.`
 
 export function define(command: Command, terminal: Terminal): void {
   const ttl = ttlOption()
-  ttl.description = 'seconds to live; applies only if the key has no value or no expiry yet (default: the bucket’s)'
+  ttl.description =
+    'time to live in seconds; applies only if the key has no value or no expiry yet (default: the bucket’s setting)'
   addKeyOptions(command)
     .argument('KEY', 'the key')
-    .addOption(new Option('--by <N>', 'the amount to add: a whole number, which may be negative').default(1).argParser(amountOf))
+    .addOption(new Option('--by <N>', 'the integer to add, which may be negative').default(1).argParser(amountOf))
     .addOption(ttl)
   addDataOptions(command, 'write', true).action(async (text: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)

@@ -59,40 +59,43 @@ const failureHeadings = ['FAILED JOB', 'BUCKET', 'PARKED', 'FAILING', 'ERRORS']
 const jobHeadings = ['KEY', 'JOB', 'BUCKET', 'STATE', 'FOR', 'ATTEMPTS', 'ERROR']
 const none = 'no bucket has jobs\n'
 const changes = [
-  { verb: 'retry', summary: 'make a parked or failed job due now, with all its attempts', done: 'is due now' },
-  { verb: 'cancel', summary: 'remove a job; an attempt that has begun goes on', done: 'was cancelled' }
+  { verb: 'retry', summary: 'retry a parked or failed job now, and reset its attempt count', done: 'is due now' },
+  { verb: 'cancel', summary: 'remove a job; an attempt that is already running continues', done: 'was cancelled' }
 ] as const
 
-export const notes = `A job is due if its time has come and it does not run. After a minute it also counts as late. A parked job has used up its
-attempts, or failed permanently. A failing job is tried again, and may also count as due or running. Other jobs that are scheduled
-for later are not counted. In each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and as many failing and parked
-ones. The exit status is 1 if a bucket could not be counted or repaired. --json prints {buckets, jobs}. If jobs have failed, it adds
-failures (by name) and causes (by name and error).
+export const notes = `
+A job is due if its scheduled time has passed and it is not running. After a minute it also counts as late. A parked job has used
+up its attempts or failed permanently. A failing job will be retried, and may also count as due or running. Other jobs that are
+scheduled for later are not counted. In each bucket, counting stops after ${limits.jobsCountedMax} jobs whose scheduled time has
+passed, and after the same number of failing and parked jobs. The exit status is 1 if a bucket could not be counted or repaired.
+--json prints {buckets, jobs}. If jobs have failed, it adds failures (by name) and causes (by name and error).
 
-The list names the jobs whose keys you may read. Retry and cancel need a grant to write the key. Repair needs an operator, or a
-grant to write the whole bucket. It is safe while programs run.
+The list subcommand shows only jobs whose keys you may read. The retry and cancel subcommands require a grant to write the key.
+The repair subcommand requires the operator role or a grant to write the whole bucket, and is safe to run while applications are
+running.
 
-Forward sends {bucket, key, name, data, id, attempt}. A status of 2xx, or a reply without Nats-Service-Error, completes the job.
-422 parks it, and other failures are retried. Each failure is printed. SIGINT or SIGTERM ends it once its running jobs have ended.`
+The forward subcommand sends {bucket, key, name, data, id, attempt} to the service. A 2xx status, or a NATS reply without
+Nats-Service-Error, completes the job. Status 422 parks the job, and other failures are retried. Each failure is printed. After
+SIGINT or SIGTERM, the command exits once its running jobs have finished.`
 
 export function define(command: Command, terminal: Terminal): void {
   const listing = command
     .command('list', { isDefault: true })
-    .summary('count and list the jobs that run, or are due, late, failing or parked')
-    .option('-b, --bucket <NAME>', 'only the jobs of this bucket', bucketName)
-    .addOption(wholeOption('--limit <N>', 'most jobs of each state to list', 1, limits.jobsCountedMax).default(20))
+    .summary('count and list the jobs that are running, due, late, failing or parked')
+    .option('-b, --bucket <NAME>', 'list only the jobs of this bucket', bucketName)
+    .addOption(wholeOption('--limit <N>', 'maximum number of jobs to list in each state', 1, limits.jobsCountedMax).default(20))
   addAdminOptions(listing, timeoutMsDefault).action((flags: ListFlags) => list(terminal, flags))
   for (const each of changes) {
     const changing = command
       .command(each.verb)
       .summary(each.summary)
-      .argument('[KEY]', 'the key, as the list shows it')
+      .argument('[KEY]', 'the key, as shown by the list subcommand')
       .argument('[NAME]', 'name of the job')
-      .option('--all', 'all parked and failing jobs of the bucket, instead of KEY and NAME')
-      .option('--name <NAME>', 'with --all: only the jobs of this name')
+      .option('--all', 'apply to all parked and failing jobs of the bucket, instead of KEY and NAME')
+      .option('--name <NAME>', 'with --all: only the jobs with this name')
       .addOption(new Option('--state <STATE>', 'with --all: only the jobs in this state').choices(failedStates))
-      .option('-y, --yes', 'do not ask before cancelling all')
-      .option('-b, --bucket <NAME>', 'its bucket (default: the only one that has jobs)', bucketName)
+      .option('-y, --yes', 'do not ask for confirmation before cancelling all jobs')
+      .option('-b, --bucket <NAME>', 'bucket of the job (default: the only bucket that has jobs)', bucketName)
     addAdminOptions(changing, timeoutMsDefault).action(
       (key: string | undefined, name: string | undefined, flags: ChangeFlags) => {
         if (flags.all === true && key === undefined) return changeAll(terminal, each.verb, flags)
@@ -104,8 +107,8 @@ export function define(command: Command, terminal: Terminal): void {
   }
   const repairing = command
     .command('repair')
-    .summary('let workers find every job again after a loss of data, and remove leftovers')
-    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
+    .summary('make all jobs visible to workers again after data loss, and remove stale entries')
+    .option('-b, --bucket <NAME>', 'repair only this bucket', bucketName)
   addConnectionOptions(repairing).action((flags: ConnectionFlags & BucketFlag) => repair(terminal, flags))
   defineForward(command, terminal)
 }

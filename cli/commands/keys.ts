@@ -23,22 +23,27 @@ interface Flags extends AdminFlags {
 }
 
 export const notes = `
-Keys are listed in the order of their bytes, and commands accept each line as KEY. A key is shown as base64:… if it is not text,
-contains control characters, begins or ends with white space, or begins with base64:.
+Keys are listed in byte order, and other commands accept each line of the output as KEY. A key is shown as base64:… if it is not
+text, contains control characters, begins or ends with white space, or begins with base64:.
 
 --json prints {keys, cursor, coverage}, with {key_base64} for a key that is not text.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
-    .option('--from <KEY>', 'only this key and higher ones')
-    .option('--to <KEY>', 'only keys below this one')
-    .option('--reverse', 'begin with the highest key')
-    .addOption(new Option('--consistency <LEVEL>', 'with quorum, no key of a strong write is missing').choices(listingLevels))
-    .addOption(wholeOption('-n, --limit <N>', 'most keys to list (default: all)', 1, Number.MAX_SAFE_INTEGER))
-    .option('--cursor <CURSOR>', 'continue where a listing with --limit --json ended')
-    .option('--strict', 'fail if a partition does not answer, rather than omit its keys')
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
+    .option('--from <KEY>', 'start of the key range (inclusive)')
+    .option('--to <KEY>', 'end of the key range (exclusive)')
+    .option('--reverse', 'list the keys in descending order')
+    .addOption(
+      new Option(
+        '--consistency <LEVEL>',
+        'consistency level; with quorum, the list includes every key whose write was reported as strong'
+      ).choices(listingLevels)
+    )
+    .addOption(wholeOption('-n, --limit <N>', 'maximum number of keys to list (default: all)', 1, Number.MAX_SAFE_INTEGER))
+    .option('--cursor <CURSOR>', 'continue from the cursor printed by an earlier listing with --limit and --json')
+    .option('--strict', 'fail if a partition does not respond, instead of omitting its keys')
   addAdminOptions(command, pageTimeoutMsDefault).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {

@@ -7,21 +7,21 @@ import { CommandFailure, type Terminal } from '../terminal.ts'
 import { briefPlan, changeText, orderPlan, planTimeoutMs, printBrief, printPlan } from '../text/plan-text.ts'
 
 export const notes = `
-With one host and --now, --json prints {host, stands, waits_for}. stands is up, joining, leaving, drained (it owns no partitions), left,
-removing or removed. With --wait, the exit status is 1 if the host stays after all.
+With one host and --now, --json prints {host, stands, waits_for}. stands is up, joining, leaving, drained (it owns no
+partitions), left, removing or removed. With --wait, the exit status is 1 if the host ends up staying in the cluster.
 
-Several hosts are checked together, and leave one after the other in one plan. --now commits that plan, and is refused if other
-changes are staged. --json then prints {plan}, or with --wait the same as carillon commit --wait. --abort drops the plan, if it
-has no other changes left.`
+If you name several hosts, they are checked together and leave one after another in a single plan. --now commits that plan, and
+is refused if other changes are staged. --json then prints {plan}, or with --wait the same output as carillon commit --wait.
+--abort discards the plan if it contains no other changes.`
 
 /** Stages the departure. With `--now` it begins at once; with `--wait` as well, the command returns when the host has left. */
 export function define(command: Command, terminal: Terminal): void {
   defineChange(command, terminal, {
     request: 'leave',
     description:
-      'Stage the departure of one or more hosts. Once the plan is committed, each hands over its partitions and hints, and its process ends. Its data directory stays.',
-    now: 'start the departure at once instead of staging it',
-    abort: 'with --now: cancel the departure; possible until the host has given up its place on the ring',
+      'Stage the departure of one or more hosts. Once the plan is committed, each host hands over its partitions and hints, and then exits. Its data directory is not deleted.',
+    now: 'start the departure immediately instead of staging it',
+    abort: 'with --now: cancel the departure, which is possible until the host has given up its place on the ring',
     done: 'left',
     several: leaveInPlan
   })

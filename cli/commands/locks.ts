@@ -17,13 +17,14 @@ interface Flags extends AdminFlags {
 const timeoutMsDefault = 15_000
 const limitMax = 1_000_000
 
-export const notes = `A holder in TypeScript appears as MACHINE:PID:RANDOM. Users see the locks of their grants. Operators see all locks, but their
-holders only with a grant.`
+export const notes = `
+A TypeScript client that holds a lock is shown as MACHINE:PID:RANDOM. Users see the locks that their grants cover. Operators see
+all locks, but need a grant to see who holds them.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
-    .option('-p, --prefix <TEXT>', 'only locks whose names begin with this')
-    .addOption(wholeOption('--limit <N>', 'most locks to list', 1, limitMax).default(locksListedDefault))
+    .option('-p, --prefix <TEXT>', 'list only locks whose names have this prefix')
+    .addOption(wholeOption('--limit <N>', 'maximum number of locks to list', 1, limitMax).default(locksListedDefault))
   addAdminOptions(command, timeoutMsDefault).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const { output, errors } = terminal

@@ -31,10 +31,13 @@ const levels = [...logLevels, 'default']
 function defineLevel(log: Command, terminal: Terminal): void {
   const command = log
     .command('level')
-    .summary('show or change the levels of the log while hosts run')
-    .description('Show which lines hosts write, for each part of a host, or change that while they run.')
-    .argument('[PART=LEVEL...]', `part: ${parts.join(', ')}; level: ${levels.join(', ')} (as configured)`)
-    .option('--host <NAME>', 'only this host')
+    .summary('show or change the log levels of running hosts')
+    .description('Show or change the log level of each part of a host, without a restart.')
+    .argument(
+      '[PART=LEVEL...]',
+      `PART is one of ${parts.join(', ')}; LEVEL is one of ${levels.join(', ')} (default restores the configured level)`
+    )
+    .option('--host <NAME>', 'include only this host')
     .option('--for <TIME>', 'restore the configured levels after this time, such as 10m or 2h (default: when the host stops)')
   addAdminOptions(command).action((words: string[], flags: LevelFlags) => {
     const wanted = levelsOf(words)
@@ -104,9 +107,9 @@ interface Flags extends AdminFlags {
 const followMs = 1_000
 
 export const notes = {
-  list: '--json prints an object for each line, with the members of /api/v1/log.',
+  list: '--json prints one object per line, with the same members as /api/v1/log.',
   level: `
---for is at most 7 days. The exit status is 1 if a host does not answer. --json prints the reply of /api/v1/log/levels.`
+--for is limited to 7 days. The exit status is 1 if a host does not respond. --json prints the reply of /api/v1/log/levels.`
 }
 
 /** `log` means `log list`. */
@@ -115,15 +118,17 @@ export function define(command: Command, terminal: Terminal): void {
   const list = command
     .command('list', { isDefault: true })
     .summary('show the latest log lines of all hosts')
-    .description('Show the latest log lines of all hosts, the newest last. Each host keeps some thousand in memory.')
-    .option('--host <NAME>', 'only this host')
-    .option('--since <AGE>', 'only lines since then: 90s, 10m, 2h, 1d, or a time in ISO 8601')
-    .option('--until <AGE>', 'only lines until then')
-    .addOption(new Option('--level <LEVEL>', 'only lines of this level and above').choices(logLevels))
-    .addOption(new Option('--part <PART>', 'only lines of this part of a host').choices(Object.keys(logParts)))
-    .option('--grep <TEXT>', 'only lines that contain this text, in any case')
-    .addOption(wholeOption('-n, --limit <N>', 'at most this many lines', 1, limits.logLinesShownMax).default(logLinesDefault))
-    .option('-f, --follow', 'also print new lines, until Ctrl-C')
+    .description('Show the latest log lines of all hosts, oldest first. Each host keeps a few thousand lines in memory.')
+    .option('--host <NAME>', 'include only this host')
+    .option('--since <AGE>', 'show only lines since this time: an age such as 90s, 10m, 2h or 1d, or an ISO 8601 timestamp')
+    .option('--until <AGE>', 'show only lines up to this time, in the same format as --since')
+    .addOption(new Option('--level <LEVEL>', 'show only lines at this level or above').choices(logLevels))
+    .addOption(new Option('--part <PART>', 'show only lines from this part of a host').choices(Object.keys(logParts)))
+    .option('--grep <TEXT>', 'show only lines that contain this text, ignoring case')
+    .addOption(
+      wholeOption('-n, --limit <N>', 'maximum number of lines to show', 1, limits.logLinesShownMax).default(logLinesDefault)
+    )
+    .option('-f, --follow', 'keep printing new lines until you press Ctrl-C')
   addAdminOptions(list).action((flags: Flags) => {
     checkAges(terminal, flags)
     if (flags.follow === true && flags.until !== undefined) throw new UsageError('--follow prints new lines: leave out --until')

@@ -7,6 +7,6 @@ export function define(command: Command, terminal: Terminal): void {
     command,
     terminal,
     'pause',
-    'Pause the plan: no further change begins, and no data is fetched. Reads and writes continue.'
+    'Pause the running plan. No further changes start and no data is transferred, but reads and writes continue.'
   )
 }

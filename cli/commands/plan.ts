@@ -4,11 +4,11 @@ import type { Terminal } from '../terminal.ts'
 import { describePlan, healingLines, printPlan } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
-export const notes = '--json prints the plan as GET /api/v1/plan does, or {"plan": null}.'
+export const notes = '--json prints the plan in the same form as GET /api/v1/plan, or {"plan": null} if there is none.'
 
 export function define(command: Command, terminal: Terminal): void {
   command.description(
-    'Show the staged or running plan: the data that it moves, the estimated time, and the lowest quorum margin during it.'
+    'Show the staged or running plan: how much data it moves, its estimated duration, and the smallest quorum margin while it runs.'
   )
   addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {

@@ -6,15 +6,16 @@ import { healingLines } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 export const notes = `
-It applies to the datacenter of the host that answers, and replaces an earlier postponement. No host has to be down yet.
+The postponement applies to the datacenter of the host that responds, and replaces any earlier one. You can set it before any host is down.
+
 --json prints {healing}, as in GET /api/v1/cluster.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Keep the cluster from replacing or removing hosts by itself for some time. If it has begun, that plan is aborted.'
+      'Temporarily stop the cluster from replacing or removing hosts automatically. If a healing plan is already running, it is aborted.'
     )
-    .argument('TIME', 'such as 90s, 30m, 2h or 7d, up to 30 days; 0s ends a postponement')
+    .argument('TIME', 'how long to postpone healing, such as 90s, 30m, 2h or 7d, up to 30 days; 0s ends a postponement')
   addAdminOptions(command).action((time: string, flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const { healing } = await askAdmin(cluster, 'healing.postpone', { for: time }, flags.timeout, 'healing')

@@ -37,16 +37,18 @@ functions_seen, functions}.`
  */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .description('Show where a thread of a host spends its time: a CPU profile, summarised by function.')
-    .option('--host <NAME>', 'the host to profile (default: the first that answers)')
-    .option('--thread <NAME>', 'main, system, api, data-0 …', profileDefaults.thread)
+    .description('Take a CPU profile of one thread of a host, and summarise it by function.')
+    .option('--host <NAME>', 'the host to profile (default: the first host that responds)')
+    .option('--thread <NAME>', 'the thread to profile: main, system, api, data-0, data-1 and so on', profileDefaults.thread)
     .addOption(
       wholeOption('--seconds <S>', 'length of the profile in seconds', 1, limits.profileSecondsMax).default(
         profileDefaults.seconds
       )
     )
-    .option('--out <FILE>', 'also save the profile to this file; Chrome DevTools opens a .cpuprofile')
-    .addOption(wholeOption('--top <N>', 'most functions to list', 1, limits.profileRowsMax).default(profileDefaults.rows))
+    .option('--out <FILE>', 'also save the profile to this file; Chrome DevTools can open it if its name ends in .cpuprofile')
+    .addOption(
+      wholeOption('--top <N>', 'maximum number of functions to list', 1, limits.profileRowsMax).default(profileDefaults.rows)
+    )
   addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const profile = await takeProfile(terminal, cluster, flags)

@@ -31,16 +31,17 @@ interface Flags extends DataFlags, KeyFlags {
 const chunkBytes = 64 * 1024
 
 export function define(command: Command, terminal: Terminal): void {
-  defineWrite(command, terminal, false)
+  command
     .option(
       '--context <TOKEN>',
-      'context of the read that this write is based on. The write replaces the versions which that read returned; without a context it is concurrent with them'
+      'context of the read that this write is based on. The write replaces the versions that the read returned; without a context, it is concurrent with them'
     )
     .option('--create', 'write only if the key has no value')
+  defineWrite(command, terminal, false)
 }
 
 /** What `put` and `set` share. */
-export function defineWrite(command: Command, terminal: Terminal, replaces: boolean): Command {
+export function defineWrite(command: Command, terminal: Terminal, replaces: boolean): void {
   addKeyOptions(command)
     .argument('KEY', 'the key')
     .argument('[VALUE]', 'the value; - reads it from standard input')
@@ -53,7 +54,7 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
     )
     .addOption(ifMatchOption())
     .addOption(ttlOption())
-  return addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
+  addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     if (flags.create === true && flags.context !== undefined)
       throw new UsageError('--create and --context exclude each other: give only one')

@@ -27,29 +27,29 @@ const lookMs = 1_000
 const mebibyte = 1024 * 1024
 
 export const notes = `
-A recording lasts at most 60 minutes; interrupt the command to end it earlier. Treat the file like a backup. --json prints
-{host, file, bytes, actors, ended}.`
+A recording lasts at most 60 minutes; interrupt the command to end it earlier. Protect the file as you would a backup. --json
+prints {host, file, bytes, actors, ended}.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Record what actors of a host receive, to replay it with carillon simulate --replay. The file contains keys and values. The actors restart at the beginning and at the end.'
+      'Record the messages that a host’s actors receive, so that you can replay them with carillon simulate --replay. The file contains keys and values. The actors restart when the recording begins and when it ends.'
     )
     .requiredOption('--host <NAME>', 'the host to record')
     .addOption(
-      new Option('--minutes <M>', 'how long to record; less if the file reaches its limit')
+      new Option('--minutes <M>', 'how long to record, in minutes; recording ends earlier if it reaches its size limit')
         .default(recordingDefaults.seconds, String(recordingDefaults.seconds / 60))
         .argParser(secondsOf)
     )
-    .requiredOption('--output <FILE>', 'file for the recording, which only you can read')
+    .requiredOption('--output <FILE>', 'write the recording to this file, which only you can read')
     .option(
       '--actors <NAMES>',
-      'only these actors, separated by commas; vnode-* for all with that prefix (default: all but the vnodes)'
+      'comma-separated actors to record; a name such as vnode-* matches by prefix (default: all except the vnodes)'
     )
     .addOption(
       wholeOption(
         '--megabytes <N>',
-        'largest size of the recording in the host’s memory, in MiB',
+        'maximum size of the recording in the host’s memory, in MiB',
         1,
         limits.recordingBytesMax / mebibyte
       ).default(recordingDefaults.megabytes)

@@ -19,21 +19,23 @@ const pollMs = 250
 const withinSecondsDefault = 3_600
 
 export const notes = `
-Each host also checks its trees against its records, which reads all its data.
+Each host also checks its Merkle trees against its records, which reads all its data.
 
-With --wait, the exit status is 0 once every partition was compared and all hints were delivered. It is 1 if that did not happen in
-time, a record could not be repaired, or a host could not be reached. A host that goes away meanwhile has ${repairPatienceMs / 1_000} s to return.
+With --wait, the exit status is 0 once every partition has been compared and all hints have been delivered. It is 1 if that does
+not happen in time, a record cannot be repaired, or a host cannot be reached. If a host goes down during the repair, the command
+waits ${repairPatienceMs / 1_000} s for it to return.
 
-With several datacenters, --wait then compares this one with the others. If one of their hosts is away or a ring is changing, it
-skips that with a warning. In --json, datacenters is complete, skipped, failed or open. The figures count only the first part.
+With several datacenters, --wait then compares this datacenter with the others. It skips this step with a warning if one of their
+hosts is down or a ring is changing. In --json, datacenters is complete, skipped, failed or open. The figures cover only the
+repair within this datacenter.
 
---json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}. If comparisons
-still run, there is also comparison, as in carillon status.`
+--json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}. If
+comparisons are still running, the output also has comparison, as in carillon status.`
 
 /** Reports what was started. With `--wait` it reports the result, and exits with status 1 if anything failed. */
 export function define(command: Command, terminal: Terminal): void {
   command.description(
-    'Make every host compare its replicas with those of the others now, repair what differs, and deliver its hints. Hosts also do this on their own every 15 to 25 s.'
+    'Make every host compare its replicas with those of the others now, repair any differences, and deliver its hints. Hosts also do this automatically every 15 to 25 s.'
   )
   addWaitOptions(command, 'wait until the repair is complete, and report the result', withinSecondsDefault)
   addAdminOptions(command).action((flags: Flags) => {

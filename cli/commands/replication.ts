@@ -14,7 +14,9 @@ interface Flags extends AdminFlags {
 const keysPerPage = 1_000
 
 export const notes = `
-0 means that nothing is missing. If more may be missing than the hosts have noted, the table says so, and --json adds a doubt.
+A count of 0 means that no writes are missing. If more writes may be missing than the hosts have tracked, the table says so, and
+--json adds the member doubt.
+
 --json prints {pairs: [{from, to, keys, oldest_seconds}], hosts: [{host, dc, reached, created, delivered, superseded,
 pending}]}, or with --keys a line {host, bucket, key_base64, seconds} for each key.`
 

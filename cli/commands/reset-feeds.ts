@@ -11,19 +11,22 @@ interface Flags extends AdminFlags {
 }
 
 const timeoutMsDefault = 30_000
-const effect = 'Every feed and group gets a gap, and then all existing keys again.'
+const effect = 'Every feed and consumer group reports a gap, and then delivers all existing keys again.'
 
-export const notes = `${effect} A consumer that is stopped gets them when it resumes. The
-command fails unless all hosts of all datacenters confirm it. It is safe to repeat.`
+export const notes = `
+${effect} A stopped consumer receives them when it resumes. The command fails unless all hosts of all datacenters confirm it.
+It is safe to repeat.`
 
 export function define(command: Command, terminal: Terminal): void {
-  addAdminOptions(command.option('-y, --yes', 'do not ask'), timeoutMsDefault).action(async ({ yes, ...flags }: Flags) => {
-    if (yes !== true) await confirm(terminal, `Reset the feeds of all buckets? ${effect}`, 'the feeds were not reset')
-    await withCluster(terminal, flags, async cluster => {
-      if (((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfFeedResets)
-        throw new CommandFailure('some hosts run a release without reset-feeds: upgrade all hosts first')
-      const reply = (await cluster.admin('feeds-reset', {}, flags.timeout)) as object
-      await terminal.output.write(flags.json === true ? jsonLine(cluster, reply) : 'the feeds were reset on all hosts\n')
-    })
-  })
+  addAdminOptions(command.option('-y, --yes', 'do not ask for confirmation'), timeoutMsDefault).action(
+    async ({ yes, ...flags }: Flags) => {
+      if (yes !== true) await confirm(terminal, `Reset the feeds of all buckets? ${effect}`, 'the feeds were not reset')
+      await withCluster(terminal, flags, async cluster => {
+        if (((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfFeedResets)
+          throw new CommandFailure('some hosts run a release without reset-feeds: upgrade all hosts first')
+        const reply = (await cluster.admin('feeds-reset', {}, flags.timeout)) as object
+        await terminal.output.write(flags.json === true ? jsonLine(cluster, reply) : 'the feeds were reset on all hosts\n')
+      })
+    }
+  )
 }

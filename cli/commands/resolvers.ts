@@ -21,18 +21,20 @@ export const notes = {
 
 /** `resolvers try FILE`: shows what a merge function would do, and writes nothing. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Try merge functions for concurrent values.')
+  command.description('Test merge functions on stored concurrent values.')
   const attempt = command
     .command('try')
-    .summary('show what a merge function makes of stored concurrent values')
+    .summary('show the result of a merge function for stored concurrent values')
     .description(
       'Call a merge function for each key of a bucket that has concurrent values, and print the result. Nothing is written.'
     )
-    .argument('FILE', 'a JavaScript module whose default export gets the values, newest first, and returns one')
+    .argument('FILE', 'a JavaScript module whose default export takes the values, newest first, and returns the merged value')
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
     .addOption(
-      wholeOption('--limit <MS>', 'milliseconds that one call may take', 1, mergeTimeoutMsMax).default(mergeTimeoutMsDefault)
+      wholeOption('--limit <MS>', 'time limit for each call, in milliseconds', 1, mergeTimeoutMsMax).default(
+        mergeTimeoutMsDefault
+      )
     )
   addConnectionOptions(attempt).action(async (file: string, flags: Flags) => {
     const path = resolve(file)

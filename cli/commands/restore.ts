@@ -42,9 +42,9 @@ const mebibyte = 1024 * 1024
 const refusalsShown = 100
 
 export const notes = `
-Standard error names the first hundred keys of each kind that were not restored, or that a mirror overwrites or deletes. The exit
-status is 1 if a record failed or is doubtful, a group is missing, the backup is damaged, a mirror was not confirmed, or the
-command was interrupted.
+Standard error lists the keys that were not restored, and those that --mirror overwrites or deletes, up to 100 of each kind. The
+exit status is 1 if a record failed or is doubtful, a group is missing, the backup is damaged, --mirror was not confirmed, or the
+command was interrupted. A record is doubtful if the cluster lacks it and cannot tell whether it was deleted.
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, kept, minted, replaced, removed,
 failed, new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
@@ -54,22 +54,28 @@ failed, new, buckets_set, buckets_kept, unreached, away_datacenters, users: {res
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Merge a backup into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the backup instead. Run an interrupted restore again to continue it.'
+      'Merge a backup into a cluster of any size. Newer writes in the cluster are kept, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster is instead made identical to the backup. To continue an interrupted restore, run the same command again.'
     )
-    .argument('[DIR]', 'the backup; --close needs none')
-    .option('--cut <ID>', 'backup to restore (default: the latest that holds all buckets, or the one named)')
-    .option('--dry-run', 'report what would happen to each record, and write nothing')
-    .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
-    .option('--keep-deleted', 'leave doubtful keys as they are, instead of failing')
+    .argument('[DIR]', 'the backup directory; optional with --close')
+    .option(
+      '--cut <ID>',
+      'ID of the backup to restore (default: the latest that contains all buckets or, with --bucket, that bucket)'
+    )
+    .option('--dry-run', 'show what would happen to each record without writing anything')
+    .option('--as-new', 'restore keys that were deleted since the backup as new writes, unless they have a value now')
+    .option('--keep-deleted', 'leave doubtful keys unchanged instead of failing')
     .option(
       '--mirror',
-      'also undo later writes and properties, and delete keys that the backup lacks; shows these and asks first'
+      'also undo later writes and property changes, and delete keys that are not in the backup; lists these changes and asks for confirmation first'
     )
-    .option('-y, --yes', 'do not ask before a mirror')
-    .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
+    .option('-y, --yes', 'with --mirror: do not ask for confirmation')
+    .option('-b, --bucket <NAME>', 'include only this bucket, and leave out the users', bucketName)
     .option('--no-users', 'leave out the users, so that their tokens do not work in this cluster')
     .option('--keep-open', 'keep tombstones, because another backup of the same cluster will be restored next')
-    .option('--close', 'end a restore that was interrupted or kept open, without restoring anything; without DIR, end all')
+    .option(
+      '--close',
+      'finish a restore that was interrupted or kept open, without restoring anything; without DIR, finish all such restores'
+    )
     .option('--no-verify', 'do not check the whole backup before restoring it')
   addConnectionOptions(addPaceOptions(command)).action(async (path: string | undefined, flags: Flags) => {
     checkFlags(command, path, flags)

@@ -3,11 +3,13 @@ import { interruptible } from '../interruption.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 export const notes = `
-Hosts need version 2.9 or newer. If there is none, or an outdated one, the pinned release goes to ~/.local/share/carillon/bin.
-If that fails, a missing server comes from brew or apt-get (as root, or if sudo needs no password). An outdated one is used with a
-warning. HTTPS_PROXY needs curl. carillon dev installs a server only if there is none; carillon host and startHost never do.
-As root, the download is also copied to /usr/local/share/carillon/bin, for all users.
-If CARILLON_NATS_SERVER is set, only that program is checked.`
+Hosts need nats-server 2.9 or newer. If it is missing or outdated, the command downloads a pinned release to
+~/.local/share/carillon/bin. If the download fails, a missing server is installed with brew or apt-get (as root, or if sudo needs
+no password), and an outdated server is used with a warning. Downloading through HTTPS_PROXY requires curl. carillon dev installs
+a server only if there is none; carillon host and startHost never install one.
+
+When run as root, the command also copies the download to /usr/local/share/carillon/bin, for all users. If CARILLON_NATS_SERVER is
+set, only that program is checked.`
 
 /** `setup`: does what `npm start` does in a checkout, for users of the installed package. */
 export function define(command: Command, terminal: Terminal): void {

@@ -88,16 +88,16 @@ export const notes = `
 The exit status is 1 if an invariant was violated, or if a replay differs.
 
 --json prints {seed, events, operations, acknowledged, refused, indeterminate, undecided, trace_hash, healed_ms, violations:
-[{invariant, at_ms, key, text}]}. undecided counts keys of consistent buckets whose histories allow too many orders to check; it
-should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs print {runs, events, operations, acknowledged,
-undecided, seconds, failures}, and with --course the count under_load.
+[{invariant, at_ms, key, text}]}. undecided is the number of keys in consistent buckets whose histories have too many possible
+orderings to check; it should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. With several runs, the output is
+{runs, events, operations, acknowledged, undecided, seconds, failures}, and --course adds the count under_load.
 
 --consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
 parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call. With
---outages, it has refused, which counts the writes that found no room.
+--outages, it has refused, which counts the writes refused for lack of disk space.
 
---dense --json prints {runs, events, calls, branches, failures: [{seed, kind, trace_hash, violations}]}. branches says how often
-the runs have reached each rare branch of the code.
+--dense --json prints {runs, events, calls, branches, failures: [{seed, kind, trace_hash, violations}]}. branches counts how
+often the runs reached each rare branch of the code.
 
 --ring-changes --json prints {runs, failures: [{case, invariant, text}]}.
 
@@ -107,15 +107,16 @@ first_differences, first_violations, states}.`
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Run whole clusters of the real actors on virtual time, with faults drawn from the seed, and check their invariants. The same seed gives the same history.'
+      'Simulate whole clusters by running the real actors on virtual time, inject faults chosen by the seed, and check the invariants. The same seed always produces the same history.'
     )
-    .addOption(wholeOption('--seed <SEED>', 'seed of the run (default: random, and printed)', 0, seedMax))
-    .addOption(new Option('--seeds <FROM..TO>', 'one run for each of these seeds').argParser(rangeOf))
-    .addOption(wholeOption('--runs <N>', 'many runs, from --seed on', 1, runsMax))
+    .addOption(wholeOption('--seed <SEED>', 'seed of the run (default: a random seed, which is printed)', 0, seedMax))
+    .addOption(new Option('--seeds <FROM..TO>', 'run once for each seed in this range').argParser(rangeOf))
+    .addOption(wholeOption('--runs <N>', 'number of runs, with consecutive seeds starting at --seed', 1, runsMax))
     .addOption(
-      new Option('--hosts <N>', 'initial number of hosts; 3..7: chosen by the seed (default: 5, or 3 with --course)').argParser(
-        text => countsOf(text, hostsMax)
-      )
+      new Option(
+        '--hosts <N>',
+        'initial number of hosts; with a range such as 3..7, the seed chooses (default: 5, or 3 with --course)'
+      ).argParser(text => countsOf(text, hostsMax))
     )
     .addOption(dataThreadsOption())
     .addOption(new Option('--placement <NAME>', 'placement of the replicas (default: teams)').choices(placements))
@@ -129,8 +130,12 @@ export function define(command: Command, terminal: Terminal): void {
         .argParser(minutesOf)
     )
     .addOption(wholeOption('--clients <N>', 'number of clients, each with one operation at a time', 1, clientsMax).default(6))
-    .addOption(wholeOption('--operations <N>', 'most operations of each client (default: as many as fit)', 1, seedMax))
-    .addOption(wholeOption('--pause <MS>', 'mean pause of a client between two operations (default: 60)', 1, pauseMsMax))
+    .addOption(
+      wholeOption('--operations <N>', 'maximum number of operations per client (default: as many as time allows)', 1, seedMax)
+    )
+    .addOption(
+      wholeOption('--pause <MS>', 'mean pause between a client’s operations, in milliseconds (default: 60)', 1, pauseMsMax)
+    )
     .addOption(
       new Option('--faults <KINDS>', `all, none, or any of ${faultKinds.join(', ')}, separated by commas`)
         .default(faultKinds, 'all')
@@ -144,27 +149,20 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .addOption(featuresOption())
     .addOption(courseOption())
-    .option('--slow-scans', 'let one partition differ and take up to three minutes to scan, and kill exchanges; without acts')
-    .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
-    .option(
-      '--jobs',
-      'run writers and workers of jobs instead; the seed draws the load, the faults and, without --hosts, the hosts'
+  addKindOptions(command)
+    .addOption(
+      wholeOption('--threads <N>', 'number of runs to execute in parallel', 1, 256).default(
+        availableParallelism(),
+        'one per core'
+      )
     )
-    .option('--slow-hosts', 'make each kind of call while disks, hosts and links are slow instead; the seed draws the cluster')
-    .option('--outages', 'keep one of three hosts away until the disks of the others would fill instead; the seed draws the rest')
-    .addOption(denseOption())
-    .option(
-      '--ring-changes <SCOPE>',
-      'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
-    )
-    .addOption(wholeOption('--threads <N>', 'runs in parallel', 1, 256).default(availableParallelism(), 'one per core'))
-    .addOption(new Option('--scenario <FILE>', 'run a scenario that --shrink printed, instead of one drawn from a seed'))
+    .addOption(new Option('--scenario <FILE>', 'run a scenario that --shrink printed, instead of one generated from a seed'))
     .addOption(new Option('--shrink', 'reduce a failing scenario to the smallest that still fails, and print it'))
     .addOption(new Option('--trace <FILE>', 'write every message and fault of the run to this file, in order'))
-    .addOption(new Option('--replay <FILE>', 'run what carillon record has recorded on a host, and compare'))
-    .addOption(wholeOption('--until <SECONDS>', 'with --replay: stop there, and print the states of the actors', 0, 86_400))
-    .addOption(new Option('--actor <NAME>', 'with --replay: only this actor, with its whole state'))
-    .option('--json', 'print JSON')
+    .addOption(new Option('--replay <FILE>', 'replay a recording made by carillon record, and compare the results'))
+    .addOption(wholeOption('--until <SECONDS>', 'with --replay: stop at this time, and print the state of each actor', 0, 86_400))
+    .addOption(new Option('--actor <NAME>', 'with --replay: replay only this actor, and print its full state'))
+    .option('--json', 'print the output as JSON')
     .action((flags: Flags) => {
       refuseUnusedFlags(command, flags)
       return simulate(terminal, flags)
@@ -197,13 +195,38 @@ function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | 'outage
   return (['consumers', 'jobs', 'outages'] as const).find(kind => flags[kind] === true)
 }
 
+/** Adds the options that choose another kind of run. */
+function addKindOptions(command: Command): Command {
+  return command
+    .option(
+      '--slow-scans',
+      'make the replicas of one partition differ and take up to three minutes to scan, and kill repair exchanges; no operator actions are run'
+    )
+    .option('--consumers', 'simulate consumers of feeds and groups instead; the seed chooses the hosts, the load and the faults')
+    .option(
+      '--jobs',
+      'simulate job writers and workers instead; the seed chooses the load, the faults and, without --hosts, the hosts'
+    )
+    .option('--slow-hosts', 'simulate every kind of call with slow disks, hosts and links instead; the seed chooses the cluster')
+    .option(
+      '--outages',
+      'simulate an outage of one of three hosts instead, long enough to fill the other hosts’ disks; the seed chooses the rest'
+    )
+    .addOption(denseOption())
+    .option(
+      '--ring-changes <SCOPE>',
+      'inject each fault at each step of a ring change instead; SCOPE is small, all, a kind of change, or a single case'
+    )
+}
+
 function dataThreadsOption(): Option {
-  const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs or --outages)'
+  const text =
+    'number of data threads per host; with a range such as 1..8, the seed chooses (default: 1 or 2, and 1 with --jobs or --outages)'
   return new Option('--data-threads <N>', text).argParser(counts => countsOf(counts, simulatedThreadsMax))
 }
 
 function denseOption(): Option {
-  const text = `make short runs instead, in which purges, expiries and repairs meet requests: all, or any of ${denseKinds.join(', ')}`
+  const text = `simulate short runs instead, in which purges, expiry and repairs race with requests: all, or any of ${denseKinds.join(', ')}`
   return new Option('--dense [KINDS]', text).preset('all').argParser(names => {
     const isKnown = names === 'all' || names.split(',').every(word => denseKinds.some(kind => kind === word.trim()))
     if (!isKnown) throw new InvalidArgumentError(`Expected all, or any of ${denseKinds.join(', ')}.`)
@@ -212,22 +235,24 @@ function denseOption(): Option {
 }
 
 function periodsOption(): Option {
-  const text = "how often purges, erasures and repairs run: drawn by the seed, or the product's own (default: drawn)"
+  const text =
+    'how often purges, erasures and repairs run: at intervals drawn from the seed, or at the intervals of a real host (default: drawn)'
   return new Option('--periods <KIND>', text).choices(periodChoices)
 }
 
 function featuresOption(): Option {
-  const text = `what every run has: all, or any of ${featureNames.join(', ')} (default: chosen by the seed)`
+  const text = `features to enable in every run: all, or any of ${featureNames.join(', ')} (default: chosen by the seed)`
   return new Option('--with <FEATURES>', text).argParser(names => kindsOf(featureNames, names))
 }
 
 function courseOption(): Option {
-  const text = 'resize: two hosts join and two leave during the faults; team: three do; one run in four has no faults'
+  const text =
+    'membership changes during the faults: with resize, two hosts join and two leave; with team, three join and three leave. One run in four has no faults'
   return new Option('--course <NAME>', text).choices(courseNames)
 }
 
 function actsOption(): Option {
-  const text = `what an operator does after the faults: all, none, or any of ${actKinds.join(', ')}`
+  const text = `operator actions to simulate after the faults: all, none, or any of ${actKinds.join(', ')}`
   return new Option('--acts <KINDS>', `${text} (default: all, in runs with all faults and one datacenter)`).argParser(kinds =>
     kindsOf(actKinds, kinds)
   )

@@ -16,16 +16,17 @@ interface Flags extends AdminFlags {
 const limitDefault = 20
 
 export const notes = `
-Hosts keep requests that took longer than the setting slowRequestMs, and those that failed for lack of time, replicas or disks.
-Each data thread keeps the latest 64 slow ones, the latest 32 that failed, and the 16 slowest of the last hour, until its
-process ends. Gets that a client makes without a coordinator are not among them. --json prints the reply of /api/v1/slow.`
+Hosts record requests that took longer than the slowRequestMs setting, and requests that failed because of a timeout, too few
+replicas or a disk problem. Each data thread keeps the latest 64 slow requests, the latest 32 failed ones, and the 16 slowest of
+the last hour, until its process exits. Gets that a client sends directly to the replicas, without a coordinator, are not
+recorded. --json prints the reply of /api/v1/slow.`
 
 /** Slow and failed requests, or the steps of a single one. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .argument('[ID]', 'a request, as the list or an error names it: print its steps')
-    .option('--host <NAME>', 'only requests that this host coordinated')
-    .option('--slowest', 'the slowest of the last hour first (default: the latest)')
+    .argument('[ID]', 'print the steps of the request with this ID, as shown in the list or in an error')
+    .option('--host <NAME>', 'show only requests that this host coordinated')
+    .option('--slowest', 'list the slowest requests of the last hour first (default: the latest first)')
     .addOption(wholeOption('--limit <N>', 'maximum number of requests', 1, limits.slowRequestsListedMax).default(limitDefault))
   addAdminOptions(command).action((id: string | undefined, flags: Flags) => {
     if (id !== undefined) refuseUnused(command, ['--slowest'], 'with an ID')

@@ -24,25 +24,25 @@ import { joined, labelled, widthOf } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
-The cluster is healthy if every key can be read and written, every host is up, answers and has room, no actor keeps crashing,
-no datacenter is 30 s behind another, and clocks agree within 500 ms. A spare that waits does not count.
+The cluster is healthy if every key can be read and written, every host is up, responds and has enough disk space, no actor keeps
+crashing, no datacenter is 30 s behind another, and the clocks agree within 500 ms. Waiting spare hosts are ignored.
 
-The exit status is 1 if some keys have too few copies on hosts that are up. FILES is the size of a host's files, RECLAIMABLE
-the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
-Problems and warnings are those of carillon doctor, and a note needs no action. --json has those that decide the health as reasons,
-and all problems and warnings as findings. Some, such as parked jobs, change neither the health nor the exit status.
+The exit status is 1 if some keys have too few copies on hosts that are up. FILES is the size of a host's files, RECLAIMABLE is
+the space that carillon compact would free, and SAVED is the space saved by compression. The problems and warnings are the same
+as in carillon doctor. Notes need no action. In --json, reasons lists those that determine the cluster’s health, and findings
+lists all problems and warnings. Some findings, such as parked jobs, affect neither the health nor the exit status.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, severity, host, detail}], findings, partitions, replicas,
-fewest_reachable_replicas, partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Reasons have
-further members by their code: see docs/findings.md#reasons. Each host has clock_offset_ms (positive:
-ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes, data_free_bytes and data_saved_bytes.
-If the cluster has something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
+fewest_reachable_replicas, partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. A reason has
+further members that depend on its code: see docs/findings.md#reasons. Each host has clock_offset_ms (positive if it is ahead of
+the others) and clock_error_ms. A host that responds also has uptime_seconds, data_bytes, data_free_bytes and data_saved_bytes.
+If the cluster needs healing, the output also has healing: {state, host, seconds_left, seconds_postponed, detail}.
 
-While hosts compare replicas, repair has comparison: {partitions, compared, checking, differing, keys_done, keys}. A partition counts
-once for each pair of hosts.
+While hosts compare replicas, repair has comparison: {partitions, compared, checking, differing, keys_done, keys}. A partition
+counts once for each pair of hosts.
 
 background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {CAUSE: N}}].
-N is a part of one thread's time, 1 for all of it. CAUSE is requests, cpu or disk.`
+N is a fraction of one thread's time, where 1 means all of it. CAUSE is requests, cpu or disk.`
 
 const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
 const statusColumns: readonly Column[] = [

@@ -8,7 +8,7 @@ const tokenBytes = 32
 /** `token`: generates a value for `token`, `clusterSecret` and their files. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .description('Print a token of 256 random bits, for use as the clients’ token or as the cluster secret.')
+    .description('Print a random 256-bit token, for use as the cluster’s token or as the cluster secret.')
     .action(async () => {
       await terminal.output.write(`${randomBytes(tokenBytes).toString('base64url')}\n`)
     })

@@ -27,20 +27,21 @@ const busiestKey = 'b'
 const quitKeys: readonly string[] = ['q', 'Q', '\u0003', '\u0004']
 
 export const notes = `
-The picture is renewed every 2 seconds. The key b shows the busiest clients, buckets and keys, and q ends. Without a terminal,
-one table is printed.
+The display refreshes every 2 seconds. Press b to show the busiest clients, buckets and keys, and q to quit. If the output is not
+a terminal, a single table is printed.
 
-GET/s and PUT/s are averages of the latest 2 to 12 seconds; deletes count as puts. GET ms and PUT ms are 99th percentiles. ERR/s
-counts failed and refused requests. CPU is in cores, DISK the share in use, and HINTS what the host keeps for others.
+GET/s and PUT/s are averages over the last 2 to 12 seconds; deletes count as puts. GET ms and PUT ms are 99th percentiles. ERR/s
+counts failed and refused requests. CPU is in cores, DISK is the share of the disk in use, and HINTS counts the writes that the
+host is holding for other hosts.
 
---json prints a line {at, cluster, healthy, attention, hosts: [{name, state, silent, figures}]} each time. figures are those of
-/api/v1/history, or null if the host is silent. --busiest adds busiest, as in /api/v1/busiest.`
+--json prints a line {at, cluster, healthy, attention, hosts: [{name, state, silent, figures}]} on each refresh. figures has the
+same form as in /api/v1/history, or is null if the host does not respond. --busiest adds busiest, as in /api/v1/busiest.`
 
 /** The load of all hosts, live. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .option('--once', 'print once, and end')
-    .option('--busiest', 'begin with the busiest clients, buckets and keys instead of the hosts')
+    .option('--once', 'print once and exit')
+    .option('--busiest', 'start with the view of the busiest clients, buckets and keys instead of the hosts')
   addAdminOptions(command).action((flags: Flags) => {
     const screen = flags.once === true || flags.json === true ? undefined : terminal.screen
     return withCluster(

@@ -26,10 +26,10 @@ export const notes = 'The exit status is 1 if the key has no value.'
 
 export function define(command: Command, terminal: Terminal): void {
   const ttl = ttlOption()
-  ttl.description = 'instead of SECONDS'
+  ttl.description = 'alternative to the SECONDS argument'
   addKeyOptions(command)
     .argument('KEY', 'the key')
-    .argument('[SECONDS]', 'seconds to live from now, such as 60 or 0.25; 0: the value never expires', ttlArgument)
+    .argument('[SECONDS]', 'new time to live in seconds, counted from now, such as 60 or 0.25; 0 means no expiry', ttlArgument)
     .addOption(ttl)
     .addOption(ifMatchOption())
   addDataOptions(command, 'write').action(async (text: string, given: number | string | undefined, flags: Flags) => {

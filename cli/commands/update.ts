@@ -27,9 +27,14 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('KEY', 'the key')
     .argument(
       'OPERATION',
-      'as JSON: {"increment": 1}, {"add": ["a"]}, {"remove": ["a"]} or {"set": "x"}; in a map with fields, such as {"increment": {"visits": 1}}'
+      'the operation as JSON: {"increment": 1}, {"add": ["a"]}, {"remove": ["a"]} or {"set": "x"}; for a map, name the fields, as in {"increment": {"visits": 1}}'
     )
-    .addOption(new Option('--id <ID>', `a repeated operation counts once, while this is among the key’s last ${loggedMax} ids`))
+    .addOption(
+      new Option(
+        '--id <ID>',
+        `idempotency ID: a repeated operation is applied only once, as long as its ID is among the key’s last ${loggedMax}`
+      )
+    )
     .addOption(ttlOption())
   addDataOptions(command, 'write').action(async (text: string, argument: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)

@@ -21,23 +21,23 @@ export interface UserFlags extends AdminFlags {
 }
 
 const timeoutMsDefault = 10_000
-const expiresText = 'when access ends: a duration such as 12h or 90d, a time in ISO 8601, or never'
+const expiresText = 'when the user’s access expires: a duration such as 12h or 90d, an ISO 8601 timestamp, or never'
 
 /** `user add|list|change|rotate|remove`: manages the users of the cluster. The `grant` command sets which keys they may use. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Add, list, change and remove the users of the cluster. All of it needs the role admin.')
+  command.description('Add, list, change and remove the users of the cluster. All subcommands require the admin role.')
   const add = subcommand(command, 'add', 'add a user and print its token')
     .description(
-      'Add a user and print its token, once: hosts keep only a hash of it. Without a grant, the user can read no keys.'
+      'Add a user and print its token. The token is shown only once, because hosts store only its hash. A user without a grant cannot read any keys.'
     )
-    .argument('NAME', '1 to 32 of A-Z a-z 0-9 _ -')
+    .argument('NAME', 'name of the user: 1 to 32 characters from A-Z a-z 0-9 _ -')
     .addOption(roleOption().makeOptionMandatory())
     .option(
       '--grant <KEYS>',
-      'keys that the user may use: BUCKET, BUCKET:PREFIX, or * for every bucket; may be repeated',
+      'keys that the user may access: BUCKET, BUCKET:PREFIX, or * for every bucket; may be repeated',
       oneMore
     )
-    .option('--read-only <KEYS>', 'the same, but only to read', oneMore)
+    .option('--read-only <KEYS>', 'like --grant, but for read access only', oneMore)
     .option('--expires <WHEN>', expiresText)
     .option('--out <FILE>', 'write the token to this new file, which only you can read, instead of printing it')
   addConnectionOptions(add).action((user: string, { role, grant, readOnly, expires, ...flags }: UserFlags) => {
@@ -48,21 +48,28 @@ export function define(command: Command, terminal: Terminal): void {
     withCluster(terminal, flags, cluster => list(terminal, cluster, flags))
   )
   const changeUser = subcommand(command, 'change', 'change a user’s role, or when its access expires')
-    .argument('NAME', 'the user')
+    .argument('NAME', 'name of the user')
     .addOption(roleOption())
     .option('--expires <WHEN>', expiresText)
   addConnectionOptions(changeUser).action((user: string, { role, expires, ...flags }: UserFlags) =>
     change(terminal, flags, 'user-change', { user, ...(role && { role }), ...(expires === undefined ? {} : { expires }) })
   )
-  const rotate = subcommand(command, 'rotate', 'replace a user’s token and print the new one').argument('NAME', 'the user')
-  rotate.description('Replace a user’s token and print the new one, once. The old one ends at once, at every host that is up.')
+  const rotate = subcommand(command, 'rotate', 'replace a user’s token and print the new one').argument(
+    'NAME',
+    'name of the user'
+  )
+  rotate.description(
+    'Replace a user’s token and print the new one, which is shown only once. The old token stops working immediately on every host that is up.'
+  )
   rotate.option(
     '--out <FILE>',
-    'replace the token in this private file instead of printing it; a refusal leaves the file as it is'
+    'replace the token in this private file instead of printing it; if the request is refused, the file is unchanged'
   )
   addConnectionOptions(rotate).action((user: string, flags: UserFlags) => change(terminal, flags, 'user-rotate', { user }))
-  const remove = subcommand(command, 'remove', 'remove a user').argument('NAME', 'the user')
-  remove.description('Remove a user. Its token ends at once, and its connections are closed, at every host that is up.')
+  const remove = subcommand(command, 'remove', 'remove a user').argument('NAME', 'name of the user')
+  remove.description(
+    'Remove a user. On every host that is up, its token stops working immediately and its connections are closed.'
+  )
   addConnectionOptions(remove).action((user: string, flags: UserFlags) => change(terminal, flags, 'user-remove', { user }))
 }
 
@@ -71,7 +78,7 @@ function subcommand(command: Command, name: string, summary: string): Command {
 }
 
 function roleOption(): Option {
-  return new Option('--role <ROLE>', 'what the user may do besides using keys').choices(roles)
+  return new Option('--role <ROLE>', 'the user’s role, which determines what it may do besides accessing keys').choices(roles)
 }
 
 /** Parses `BUCKET` or `BUCKET:PREFIX` into a read-only grant. The cluster validates the bucket and the prefix. */

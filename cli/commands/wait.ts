@@ -19,20 +19,20 @@ const pollMs = 1_000
 const withinSecondsDefault = 600
 
 export const notes = `
-It is safe once all hosts are up and answer requests, no host joins or leaves, all replicas have been compared since then, and
-the writes that were kept for a host have reached it. That takes about half a minute. It changes nothing. With several
-datacenters, name hosts of the one that you restart in --servers.
+It is safe to stop a host once all hosts are up and responding, no host is joining or leaving, all replicas have been compared
+since then, and all hints (writes held for another host) have been delivered. This takes about half a minute. The command changes
+nothing. With several datacenters, point --servers at hosts in the datacenter that you are restarting.
 
-The exit status is 0 if it is safe. It is 1 if the time is over, or if the cluster cannot spare a host at all. Buckets that cannot
-spare one are named on standard error, and so are problems that a stop does not make worse, such as a wrong clock or a newcomer
-that is held back. Spares do not count. --json prints {safe, waits_for}.`
+The exit status is 0 if it is safe to stop a host. It is 1 if the wait times out, or if the cluster cannot tolerate stopping any
+host. Standard error lists the buckets that cannot tolerate it, and any problems that stopping a host would not make worse, such
+as a wrong clock or a new host that is blocked from joining. Spare hosts are ignored. --json prints {safe, waits_for}.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Wait until one host can be stopped without making keys unavailable. Run it before each host of a rolling restart.'
+      'Wait until one host can be stopped without making keys unavailable. During a rolling restart, run this before you stop each host.'
     )
-    .addOption(wholeOption('--within <SECONDS>', 'most seconds to wait', 1, 604_800).default(withinSecondsDefault))
+    .addOption(wholeOption('--within <SECONDS>', 'maximum time to wait, in seconds', 1, 604_800).default(withinSecondsDefault))
   addAdminOptions(command).action(async (flags: AdminFlags & { readonly within: number }) => {
     const { clock, errors, output } = terminal
     const endMs = clock.now() + flags.within * 1_000

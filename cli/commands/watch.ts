@@ -21,13 +21,14 @@ const reasons: Readonly<Record<GapReason, string>> = {
   'host-silent': 'no answer'
 }
 
-export const notes = 'Each event is delivered at most once. If some may be missing, standard error says so.'
+export const notes =
+  'Each event is delivered at most once. If events may have been missed, a warning is printed to standard error.'
 
 /** Prints accepted writes as they happen, and a note on standard error when some may be missing. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())
-    .option('-p, --prefix <TEXT>', 'only keys with this prefix')
+    .option('-p, --prefix <TEXT>', 'include only keys with this prefix')
     .addOption(wholeOption('-n, --limit <N>', 'stop after this many events (default: never)', 1, Number.MAX_SAFE_INTEGER))
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>

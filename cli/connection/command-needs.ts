@@ -12,18 +12,18 @@ export type CommandNeed = `admin.${AdminName}` | 'keys' | 'range' | 'jobs' | 'no
 export type CommandNeeds = CommandNeed | Readonly<Record<string, CommandNeed>>
 
 const words: Readonly<Record<Need, string>> = Object.freeze({
-  reader: 'any role',
-  writer: 'the role writer',
-  operator: 'the role operator',
-  admin: 'the role admin',
+  reader: 'a user with any role',
+  writer: 'the writer role',
+  operator: 'the operator role',
+  admin: 'the admin role',
   keys: 'a grant for the keys',
   range: 'a grant for all keys that it reads',
   clear: 'a grant to write all keys that it deletes',
-  jobs: 'grants to write the whole of BUCKET and _jobs-BUCKET',
-  drop: 'the role operator, and a grant to write the whole bucket',
-  group: 'the role operator, and a grant for all keys that the group follows',
-  bucket: 'a grant for keys of the bucket, or the role operator',
-  data: 'the role admin, or operator with a grant for every bucket'
+  jobs: 'grants to write all keys of BUCKET and of _jobs-BUCKET',
+  drop: 'the operator role and a grant to write the whole bucket',
+  group: 'the operator role and a grant for all keys that the group follows',
+  bucket: 'a grant for keys of the bucket, or the operator role',
+  data: 'the admin role, or the operator role with a grant for every bucket'
 })
 
 /** @returns undefined if the command or subcommand declares no requirement */
@@ -39,6 +39,7 @@ export async function needOf(needs: CommandNeeds | undefined, subcommand: string
 export async function explainNeeds(command: Command, needs: CommandNeeds | undefined): Promise<void> {
   for (const each of command.commands.length === 0 ? [command] : command.commands) {
     const need = await needOf(needs, each.name())
-    if (need !== undefined && need !== 'nothing') each.addHelpText('after', `\nIn a cluster with users, it needs ${words[need]}.`)
+    if (need !== undefined && need !== 'nothing')
+      each.addHelpText('after', `\nIf the cluster has users, this command requires ${words[need]}.`)
   }
 }

@@ -26,18 +26,20 @@ interface ForwardFlags extends ConnectionFlags {
 export function defineForward(jobs: Command, terminal: Terminal): void {
   const command = jobs
     .command('forward')
-    .summary('run a worker that hands each job to an HTTP or NATS service')
+    .summary('run a worker that forwards each job to an HTTP or NATS service')
     .argument('NAME...', 'names of the jobs')
-    .requiredOption('-b, --bucket <NAME>', 'their bucket', bucketName)
-    .requiredOption('--to <URL>', 'the service: http://, https://, nats:// or tls://')
-    .option('--subject <SUBJECT>', 'subject of a NATS service')
-    .option('--to-token-file <FILE>', 'file with a bearer token for the service, or the token of its NATS server')
+    .requiredOption('-b, --bucket <NAME>', 'bucket that holds the jobs', bucketName)
+    .requiredOption('--to <URL>', 'URL of the service, starting with http://, https://, nats:// or tls://')
+    .option('--subject <SUBJECT>', 'subject on which the NATS service listens')
+    .option('--to-token-file <FILE>', 'file containing a bearer token for the service, or the token of its NATS server')
     .option('--to-creds <FILE>', '.creds file for the service’s NATS server')
-    .option('--to-ca <FILE>', 'CA certificates of the service, PEM')
-    .addOption(wholeOption('--concurrency <N>', 'most jobs that run at once', 1, 10_000).default(16))
-    .addOption(wholeOption('--attempts <N>', 'attempts before a job is parked', 1, 1_000_000).default(10))
+    .option('--to-ca <FILE>', 'PEM file with the CA certificates of the service')
+    .addOption(wholeOption('--concurrency <N>', 'maximum number of jobs to run at once', 1, 10_000).default(16))
+    .addOption(wholeOption('--attempts <N>', 'number of attempts before a job is parked', 1, 1_000_000).default(10))
     .addOption(
-      wholeOption('--handler-timeout <MS>', 'milliseconds to wait for the service’s reply', 1, 86_400_000).default(60_000)
+      wholeOption('--handler-timeout <MS>', 'time to wait for the service’s reply, in milliseconds', 1, 86_400_000).default(
+        60_000
+      )
     )
   addConnectionOptions(command).action((names: string[], flags: ForwardFlags) => forward(terminal, names, flags))
 }

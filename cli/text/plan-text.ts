@@ -16,7 +16,7 @@ import { labelled } from './wrapping.ts'
 /** Computing a plan's effect queries every partition that moves, so it takes longer than other requests. */
 const planTimeoutMsMin = 20_000
 
-export const ignoreRoomHelp = 'begin even if the disks are expected to lack room; the move waits if one runs full'
+export const ignoreRoomHelp = 'skip the disk space check; rebalancing pauses if a disk fills up'
 
 export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<Outlook<PlanShown>> {
   const { plan, healing, ended } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')

@@ -11,7 +11,7 @@ export const autoscaleSettings = {
     default: 'off',
     onChange: applies(),
     description:
-      'What starts and stops hosts as traffic changes. `event` publishes the wanted number on `<cluster>.event.autoscaler`, `local` asks `carillon dev`, `kubernetes` scales a StatefulSet. Set the same value on every host.'
+      'How hosts are started and stopped as traffic changes. `event` publishes the desired number of hosts on `<cluster>.event.autoscaler`, `local` uses `carillon dev`, and `kubernetes` scales a StatefulSet. Set the same value on every host.'
   }),
   autoscaleHostsMin: Type.Integer({
     key: 'autoscale.hostsMin',
@@ -19,7 +19,8 @@ export const autoscaleSettings = {
     minimum: 1,
     maximum: limits.hostsMax,
     onChange: applies(),
-    description: 'Minimum number of hosts that the autoscaler keeps. It never goes below the replicas of any bucket.'
+    description:
+      'Minimum number of hosts that the autoscaler keeps. It also never keeps fewer hosts than any bucket has replicas.'
   }),
   autoscaleHostsMax: Type.Integer({
     key: 'autoscale.hostsMax',
@@ -36,7 +37,7 @@ export const autoscaleSettings = {
     default: 'highest',
     onChange: applies(),
     description:
-      'Which host may leave. `highest`: only the one with the highest number. `any`: the one that suits the zones and teams best. Only `autoscale.by: event` supports `any`, and your program must then stop the host that the event names.'
+      'Which host the autoscaler removes. With `highest`, it is always the host with the highest number. With `any`, it is the host whose removal best suits the zones and teams. Only `autoscale.by: event` supports `any`, and your program must then stop the host named in the event.'
   }),
   autoscaleUtilization: Type.Number({
     key: 'autoscale.utilization',
@@ -45,7 +46,7 @@ export const autoscaleSettings = {
     maximum: 1,
     onChange: applies(),
     description:
-      'Target load of a host as a share of what it could serve, averaged over all hosts. Higher: less room for spikes. Lower: more hosts. 0: no target. If you set `autoscale.cpu`, even to 0, the default is 0.'
+      'Target load of a host as a fraction of its capacity, averaged over all hosts. A higher value leaves less headroom for spikes; a lower value uses more hosts. 0 disables this target. If you set `autoscale.cpu`, even to 0, the default is 0.'
   }),
   autoscaleCpu: Type.Number({
     key: 'autoscale.cpu',
@@ -54,7 +55,7 @@ export const autoscaleSettings = {
     maximum: 1,
     onChange: applies(),
     description:
-      'Target CPU use of a host as a share of its cores, averaged over all hosts. Even a lightly loaded host uses much of its CPU, so with this target the cluster seldom shrinks. 0: no target.'
+      'Target CPU use of a host as a fraction of its cores, averaged over all hosts. Even a lightly loaded host uses much of its CPU, so the cluster seldom shrinks with this target. 0 disables this target.'
   }),
   autoscaleRequests: Type.Integer({
     key: 'autoscale.requestsPerSecond',
@@ -62,7 +63,7 @@ export const autoscaleSettings = {
     minimum: 0,
     maximum: limits.requestsPerSecondMax,
     onChange: applies(),
-    description: 'Target requests per second of a host, averaged over all hosts. 0: no target.'
+    description: 'Target requests per second for each host, averaged over all hosts. 0 disables this target.'
   }),
   autoscaleP99Ms: Type.Integer({
     key: 'autoscale.p99Ms',
@@ -70,7 +71,7 @@ export const autoscaleSettings = {
     minimum: 0,
     maximum: limits.requestTimeoutMsMax,
     onChange: applies(),
-    description: 'Target 99th-percentile latency on the slowest host, in milliseconds. 0: no target.'
+    description: 'Target 99th-percentile latency on the slowest host, in milliseconds. 0 disables this target.'
   }),
   autoscaleDisk: Type.Number({
     key: 'autoscale.disk',
@@ -78,7 +79,7 @@ export const autoscaleSettings = {
     minimum: 0,
     maximum: 1,
     onChange: applies(),
-    description: 'Target disk use of the fullest host, as a share of its disk. 0: no target.'
+    description: 'Target disk use of the fullest host, as a fraction of its disk. 0 disables this target.'
   }),
   autoscalePeriodMs: Type.Integer({
     key: 'autoscale.periodMs',
@@ -87,7 +88,7 @@ export const autoscaleSettings = {
     maximum: 600_000,
     onChange: applies(),
     description:
-      'Milliseconds between two checks by the autoscaler. It adds hosts after 3 checks in a row that call for more, and removes one after 12.'
+      'Interval between the autoscaler’s checks, in milliseconds. It adds hosts after 3 consecutive checks that call for more, and removes a host after 12 that call for fewer.'
   }),
   autoscaleCooldownMs: Type.Integer({
     key: 'autoscale.cooldownMs',
@@ -95,7 +96,7 @@ export const autoscaleSettings = {
     minimum: 0,
     maximum: 86_400_000,
     onChange: applies(),
-    description: 'Milliseconds that the autoscaler waits after a change of the hosts.'
+    description: 'Time that the autoscaler waits after hosts have been added or removed, in milliseconds.'
   }),
   autoscaleStatefulSet: Type.String({
     key: 'autoscale.statefulSet',
@@ -103,6 +104,6 @@ export const autoscaleSettings = {
     pattern: '^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$',
     allowed: 'the name of a StatefulSet: 1 to 253 of a-z 0-9 - .',
     onChange: applies(),
-    description: 'With `kubernetes`: the StatefulSet of the hosts, in the namespace of this pod.'
+    description: 'Name of the hosts’ StatefulSet in this pod’s namespace. Used only with `autoscale.by: kubernetes`.'
   })
 } as const

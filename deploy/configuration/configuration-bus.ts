@@ -8,9 +8,9 @@ export const busSettings = {
     default: [],
     maxItems: 64,
     allowed: 'a list of at most 64 of nats://HOST:PORT',
-    onChange: applies('Hosts on different buses do not reach each other, so move all of them together.'),
+    onChange: applies('Hosts on different buses cannot reach each other, so move all of them together.'),
     description:
-      'External NATS servers to use. If one is written with `tls://`, TLS is required of all. Empty: each host runs its own nats-server.'
+      'External NATS servers to use. If any address starts with `tls://`, TLS is required for all of them. If empty, each host runs its own nats-server.'
   }),
   busUser: Type.String({
     key: 'bus.user',
@@ -36,7 +36,7 @@ export const busSettings = {
     allowed: '1 to 512 printable ASCII characters without spaces',
     secret: true,
     onChange: applies(),
-    description: 'Token for `bus.servers`, instead of a user.'
+    description: 'Token for `bus.servers`, as an alternative to a user name and password.'
   }),
   busCredsFile: filePath(
     applies(),
@@ -45,15 +45,19 @@ export const busSettings = {
   ),
   busNkeyFile: filePath(
     applies(),
-    'File with the seed of an nkey for `bus.servers`. It is read again at each login.',
+    'File containing an nkey seed for `bus.servers`. It is read again at each login.',
     'bus.nkeyFile'
   ),
   busTlsCa: filePath(
     applies(),
-    'Authorities (PEM) of the certificates of `bus.servers`. Empty: `tls.ca`, or without it those that Node trusts.',
+    'CA certificates (PEM) for verifying `bus.servers`. If empty, `tls.ca` is used, or if that is not set either, the authorities that Node trusts.',
     'bus.tls.ca'
   ),
-  busTlsCert: filePath(applies(), 'Certificate (PEM) for `bus.servers` that ask for one. Empty: `tls.cert`.', 'bus.tls.cert'),
+  busTlsCert: filePath(
+    applies(),
+    'Client certificate (PEM), if `bus.servers` require one. If empty, `tls.cert` is used.',
+    'bus.tls.cert'
+  ),
   busTlsKey: filePath(applies(), 'Private key (PEM) of `bus.tls.cert`.', 'bus.tls.key'),
   busTlsHandshakeFirst: Type.Boolean({
     key: 'bus.tls.handshakeFirst',

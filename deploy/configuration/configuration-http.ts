@@ -12,7 +12,7 @@ export const httpDoorSettings = {
     allowed: 'a port from 1 to 65471, or 0 for none',
     onChange: applies(),
     description:
-      'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 5 MB more memory when idle. 0: none.'
+      'First of the HTTP ports of the data threads. These ports serve only reads and writes of keys. Data thread 0 listens on this port, thread 1 on the next, and so on. Set it if the single thread that serves `http.port` limits throughput. Each data thread then uses about 5 MB more memory when idle. 0 disables these ports.'
   }),
   opsPort: Type.Integer({
     key: 'http.opsPort',
@@ -22,7 +22,7 @@ export const httpDoorSettings = {
     allowed: 'a port from 1 to 65535, or 0 for none',
     onChange: applies(),
     description:
-      'Second HTTP port for probes, metrics, the console and admin requests, with the same TLS and credentials. It still answers when applications overload `http.port`. 0: none.'
+      'Second HTTP port for probes, metrics, the console and admin requests, with the same TLS and credentials. It stays responsive when applications overload `http.port`. 0 disables this port.'
   }),
   httpDrainMs: Type.Integer({
     key: 'http.drainMs',
@@ -31,7 +31,7 @@ export const httpDoorSettings = {
     maximum: limits.httpDrainMsMax,
     onChange: applies(),
     description:
-      'Milliseconds for which a stopping host fails its readiness probes, but still accepts HTTP connections. Set it higher than the time that your load balancer needs to notice. A higher value makes each stop take longer.'
+      'Time in milliseconds during which a stopping host fails its readiness probes but still accepts HTTP connections. Set it higher than the time that your load balancer needs to notice. A higher value makes each stop take longer.'
   }),
   corsOrigins: Type.Array(
     Type.String({
@@ -45,7 +45,7 @@ export const httpDoorSettings = {
       allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
       onChange: applies(),
       description:
-        'Origins whose web pages may call the HTTP interface (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
+        'Origins whose web pages may call the HTTP interface (CORS). `*` allows all origins; pages must still send the token, if one is set. If empty, only the host’s own pages are allowed.'
     }
   )
 }

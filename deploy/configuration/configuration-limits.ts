@@ -3,7 +3,7 @@ import { applies } from './setting-change.ts'
 import { Type } from './setting-types.ts'
 
 const client =
-  'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS interface or an address at the HTTP interface'
+  'All connections of a user count as one client. With the cluster’s token or without a token, each NATS connection and each HTTP client address counts as one client'
 
 /** Per-host limits on clients, in the format of `configuration-schema.ts`. */
 export const clientLimits = {
@@ -13,7 +13,7 @@ export const clientLimits = {
     minimum: 0,
     maximum: limits.requestsPerSecondMax,
     onChange: applies(),
-    description: `Requests per second that this host accepts from one client: ${client}. Requests beyond it are refused as \`rate_limited\`. 0: no limit.`
+    description: `Maximum requests per second that this host accepts from one client. ${client}. Requests over the limit are refused with \`rate_limited\`. 0 means no limit.`
   }),
   bytesPerSecond: Type.Integer({
     key: 'limits.bytesPerSecond',
@@ -22,7 +22,7 @@ export const clientLimits = {
     maximum: limits.bytesPerSecondMax,
     onChange: applies(),
     description:
-      'Bytes of keys and values per second that one client may read and write at this host. A large value is let through, and the next requests wait for it. 0: no limit.'
+      'Maximum bytes of keys and values per second that one client may read and write on this host. A single large value is allowed through, but delays the client’s next requests. 0 means no limit.'
   }),
   requestsInFlight: Type.Integer({
     key: 'limits.requestsInFlight',
@@ -30,7 +30,7 @@ export const clientLimits = {
     minimum: 0,
     maximum: limits.requestsInFlightMax,
     onChange: applies(),
-    description: 'Requests that one client may have in flight at this host. 0: no limit.'
+    description: 'Maximum number of requests that one client may have in flight on this host. 0 means no limit.'
   }),
   watchers: Type.Integer({
     key: 'limits.watchers',
@@ -38,7 +38,7 @@ export const clientLimits = {
     minimum: 0,
     maximum: limits.watchersMax,
     onChange: applies(),
-    description: 'Change feeds and event streams that one client may have open at this host. 0: no limit.'
+    description: 'Maximum number of change feeds and event streams that one client may have open on this host. 0 means no limit.'
   }),
   httpConnections: Type.Integer({
     key: 'limits.httpConnections',
@@ -47,6 +47,6 @@ export const clientLimits = {
     maximum: limits.httpConnectionsMax,
     onChange: applies(),
     description:
-      'Open connections to the HTTP interface, of all clients together. Each takes about 20 KB of memory. At the limit, the host closes an idle connection to accept a new one.'
+      'Maximum number of open connections to the HTTP interface, for all clients combined. Each uses about 20 KB of memory. At the limit, a new connection replaces one that is idle or has not yet sent a complete request.'
   })
 }

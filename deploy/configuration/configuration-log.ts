@@ -13,7 +13,7 @@ export const logSettings = {
     enum: ['debug', 'info', 'warn', 'error', 'silent'],
     default: 'info',
     onChange: applies(),
-    description: 'Lowest severity of log lines that are written.'
+    description: 'Minimum severity of the log lines to write.'
   }),
   logParts: Type.Array(
     Type.String({ pattern: `^(${parts.join('|')})=(${logLevels.join('|')})$`, allowed: 'PART=LEVEL, such as membership=debug' }),
@@ -24,7 +24,7 @@ export const logSettings = {
       allowed: `a list of PART=LEVEL, with the parts ${parts.join(', ')} and the levels ${logLevels.join(', ')}`,
       onChange: applies(),
       description:
-        'Levels of single parts of the host that differ from `log.level`. `carillon log level` changes them while the host runs.'
+        'Log levels for individual parts of the host, overriding `log.level`. Use `carillon log level` to change them while the host is running.'
     }
   ),
   logFormat: Type.Unsafe<'json' | 'text'>({
@@ -33,6 +33,7 @@ export const logSettings = {
     enum: ['json', 'text'],
     default: 'json',
     onChange: applies(),
-    description: '`json`: one JSON object per line. `text`: lines for people. Logs go to standard error.'
+    description:
+      'Log format: `json` writes one JSON object per line, and `text` writes human-readable lines. Logs go to standard error.'
   })
 }

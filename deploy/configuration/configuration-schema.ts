@@ -25,16 +25,17 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^(?!(client|all)$)[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all"',
       defaultText: "the machine's hostname",
-      onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) by a new one.'),
+      onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) with a new one.'),
       description:
-        'Name of the host, unique in its cluster. It is part of bus subjects and of the default data directory. A directory of `openStore` keeps its name.'
+        'Name of the host, which must be unique in its cluster. It is used in NATS subjects and in the default data directory. A directory created by `openStore` keeps the name stored in it.'
     }),
     cluster: Type.String({
       default: 'carillon',
       pattern: '^[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -',
       onChange: refused('To rename a cluster, restore a backup into a new one.'),
-      description: 'Name of the cluster, and the first token of every NATS subject. Hosts of another cluster are refused.'
+      description:
+        'Name of the cluster, and the first token of every NATS subject. Hosts with a different cluster name are refused.'
     }),
     data: Type.String({
       minLength: 1,
@@ -42,9 +43,9 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'a directory’s path',
       defaultText: './data/<name>',
       onChange: applies(
-        'Move the directory while the host is stopped. With an empty one, it starts as a host that has lost its disk.'
+        'Move the directory while the host is stopped. With an empty directory, the host starts as if it had lost its disk.'
       ),
-      description: 'Data directory of the host, created if missing. A relative path starts at the working directory.'
+      description: 'Data directory of the host, created if missing. A relative path is resolved from the working directory.'
     }),
     bind: Type.String({
       default: '127.0.0.1',
@@ -52,7 +53,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'an IP address or a host name',
       onChange: applies(),
       description:
-        'Address on which every port except the monitor’s listens. An address beyond loopback needs TLS and credentials: see “Beyond loopback”.'
+        'Address on which the host listens, for every port except the monitoring port. Any address other than loopback requires TLS and credentials: see “Beyond loopback”.'
     }),
     advertise: Type.String({
       default: '',
@@ -60,27 +61,32 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'an IP address or a host name at which others reach this host',
       onChange: applies(),
       description:
-        'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
+        'Address that other hosts and clients use to reach this host. The host’s certificate must be issued for it. If empty, `bind` is used. Required if `bind` is 0.0.0.0 or ::.'
     }),
-    httpPort: Type.Integer({ key: 'http.port', default: 7070, onChange: applies(), ...port('HTTP interface: API and metrics.') }),
+    httpPort: Type.Integer({
+      key: 'http.port',
+      default: 7070,
+      onChange: applies(),
+      ...port('Port of the HTTP interface, which serves the API and the metrics.')
+    }),
     ...httpDoorSettings,
     natsPort: Type.Integer({
       key: 'nats.port',
       default: 7420,
       onChange: applies(),
-      ...port('NATS interface: clients in any language.')
+      ...port('Port of the NATS interface, for clients in any language.')
     }),
     routePort: Type.Integer({
       key: 'route.port',
       default: 7620,
       onChange: applies(),
-      ...port('NATS routes between the hosts of the cluster. `join` lists this port of other hosts.')
+      ...port('Port for NATS routes between the hosts of the cluster. Other hosts list this port in `join`.')
     }),
     monitorPort: Type.Integer({
       key: 'monitor.port',
       default: 7820,
       onChange: applies(),
-      ...port('Monitoring of the nats-server, always on loopback. It requires the token, if there is one.')
+      ...port('Monitoring port of the nats-server, which always listens on loopback. It requires the token, if one is set.')
     }),
     linksPort: Type.Integer({
       key: 'links.port',
@@ -90,7 +96,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'a port from 1 to 65471, or 0',
       onChange: applies(),
       description:
-        'First port of the data threads, for other hosts’ threads, TypeScript clients and NATS clients. Data thread 0 listens on it, thread 1 on the next port, and so on. If one of them is taken, the host does not start. 0: any free ports if `bind` is on loopback, otherwise 7520 and up. If they cannot be reached, requests go through the NATS ports.'
+        'First of the ports on which the data threads accept direct connections from other hosts, TypeScript clients and NATS clients. Data thread 0 listens on this port, thread 1 on the next, and so on. If one of these ports is in use, the host does not start. With 0, the host uses any free ports if `bind` is a loopback address, and otherwise 7520 and up. If the ports are unreachable, requests go through the NATS ports instead.'
     }),
     gatewayPort: Type.Integer({
       key: 'gateway.port',
@@ -100,7 +106,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'a port from 1 to 65535, or 0 for none',
       onChange: applies('To add or remove the gateway, restart all hosts of the datacenter at once.'),
       description:
-        'NATS gateway to hosts of other datacenters, which list it in `gateway.join`. 0: no gateway, or any free port if `gateway.join` is set. Set it on all hosts of a datacenter or on none.'
+        'Port of the NATS gateway to other datacenters, whose hosts list it in `gateway.join`. With 0 there is no gateway, unless `gateway.join` is set, in which case any free port is used. Set it either on all hosts of a datacenter or on none.'
     }),
     natsServer: Type.String({
       key: 'nats.server',
@@ -118,9 +124,11 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set',
-        onChange: applies('A member stays in its cluster. A lone host that is told to join another cluster ends with an error.'),
+        onChange: applies(
+          'A member stays in its cluster. A single host that is configured to join another cluster exits with an error.'
+        ),
         description:
-          'Hosts of the cluster to join, by address and route port. One that is up is enough. With `bus.servers`, give the word `bus` instead: the host joins the cluster that it finds there. Empty: this host starts a new cluster.'
+          'Addresses and route ports of hosts in the cluster to join. Only one of them has to be up. With `bus.servers`, use the word `bus` instead, and the host joins the cluster that it finds on those servers. If empty, this host starts a new cluster.'
       }
     ),
     gatewayJoin: Type.Array(
@@ -133,9 +141,9 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of DC@HOST:GATEWAYPORT',
-        onChange: applies('A lone host that is told to join another cluster ends with an error.'),
+        onChange: applies('A single host that is configured to join another cluster exits with an error.'),
         description:
-          'Hosts of other datacenters of the cluster, by datacenter, address and gateway port. If it is set and `join` is not, this host is the first of its datacenter: it creates the datacenter’s ring and fetches all data.'
+          'Hosts in the cluster’s other datacenters, each given by datacenter, address and gateway port. If this is set and `join` is not, this host is the first in its datacenter: it creates the datacenter’s ring and fetches all data.'
       }
     ),
     newcomers: Type.Unsafe<'join' | 'wait'>({
@@ -144,7 +152,7 @@ export const hostSettingsSchema = Type.Object(
       default: 'join',
       onChange: applies(),
       description:
-        'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`, and if its zone looks like a mistake. A host that lost its disk takes its own place again in either case.'
+        'Whether a new host joins the ring immediately, or waits until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if this setting is `wait` on that host or on any host in the cluster. It also waits if its zone looks like a mistake. A host that has lost its disk returns to its previous place regardless of this setting.'
     }),
     replaces: Type.String({
       default: '',
@@ -160,18 +168,18 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.healAfterMsMax,
       onChange: applies(),
       description:
-        'A host that has been down for this many milliseconds is replaced by a newcomer, or its partitions are copied to the other hosts; 0: never. A lower value restores all replicas sooner, but moves data after a mere reboot. If hosts differ, the highest value applies, and 0 on any host turns healing off.'
+        'Time in milliseconds after which a host that is down is replaced by a waiting host, or its partitions are copied to the other hosts. 0 disables this healing. A lower value restores all replicas sooner, but may move data when a host is only rebooting. If hosts have different values, the highest applies, and 0 on any host disables healing.'
     }),
     healToTwo: Type.Boolean({
       default: false,
       allowed: 'true or false',
       onChange: applies(),
       description:
-        'Whether a cluster of three continues with two hosts, if one has been down for `healAfterMs` and waiting for it would fill the disks. Both other hosts need the setting. The price: writes with `w=1` that only the absent host has are lost, and until a third host has joined, another failure needs an operator. See [Three hosts](healing.md#three-hosts).'
+        'Whether a cluster of three hosts continues with two when one has been down for `healAfterMs` and waiting for it would fill the disks. It must be set on both remaining hosts. Writes with `w=1` that only the failed host holds are then lost, and until a third host has joined, recovering from another failure requires an operator. See [Three hosts](healing.md#three-hosts).'
     }),
     dc: Type.String({
       default: 'dc1',
-      onChange: refused('Let the host leave, and join the other datacenter with an empty directory.'),
+      onChange: refused('Have the host leave the cluster, and then join the other datacenter with an empty data directory.'),
       ...placeName('Datacenter of the host.')
     }),
     zone: Type.String({
@@ -195,41 +203,42 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.dataThreadsMax,
       onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'),
       description:
-        'Data threads, which read and write keys. Each serves some of the partitions. 0: one less than the number of cores, or as many as fit in memory.'
+        'Number of data threads, which read and write keys. Each thread serves some of the partitions. With 0, the host uses one thread fewer than it has cores, limited to as many as fit in memory.'
     }),
     partitions: Type.Integer({
       default: 256,
       minimum: limits.partitionsMin,
       maximum: limits.partitionsMax,
       allowed: `a power of two from ${limits.partitionsMin} to ${limits.partitionsMax}`,
-      onChange: stays('For another number, restore a backup into a new cluster.'),
-      description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
+      onChange: stays('To change the number, restore a backup into a new cluster.'),
+      description:
+        'Number of equal partitions into which the ring is divided. It is set when the cluster is created, is the same on every host, and cannot be changed.'
     }),
     replicas: Type.Integer({
       default: bucketDefaults.n,
       minimum: 1,
       maximum: limits.replicasMax,
       onChange: stays(
-        'Repair and consistent buckets use the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
+        'Repair and consistent buckets use the stored value. A host with a higher value also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
       ),
       description:
-        'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
+        'Number of hosts that hold each key (N), unless the bucket overrides it. It is fixed when the cluster is created. A cluster with fewer hosts keeps one replica on each host.'
     }),
     placement: Type.Unsafe<Placement, SettingChange<'stays'>>({
       type: 'string',
       enum: [...placements],
       default: 'teams',
-      onChange: stays('For another placement, restore a backup into a new cluster. See [Teams](zones.md#teams).'),
+      onChange: stays('To change the placement, restore a backup into a new cluster. See [Teams](zones.md#teams).'),
       description:
-        'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failed hosts cause an outage or data loss. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
+        'How partitions are assigned to hosts. With `teams`, groups of N hosts hold the same partitions, so requests use less CPU and fewer combinations of failed hosts cause an outage or data loss. With `spread`, each host shares partitions with nearly all others, so the load of a failed host is spread over the whole cluster. It is fixed when the cluster is created.'
     }),
     foundingHosts: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.hostsMax,
-      onChange: applies('It matters only while the founder is alone and still waits for others.'),
+      onChange: applies('It matters only while the first host is alone and still waiting for the others.'),
       description:
-        'Number of hosts, in each datacenter, that a new cluster starts with. Until the ring has had that many, reads and writes need the quorum of the full cluster, so that no write is acknowledged with a single copy. A request can ask for fewer replicas. Only the host that creates the cluster reads this setting. 0 or 1: the first host serves alone.'
+        'Number of hosts per datacenter that a new cluster starts with. Until that many have joined the ring, reads and writes require the quorum of the full cluster, so that no write is acknowledged with only one copy. A request can still ask for fewer replicas. Only the host that creates the cluster reads this setting. With 0 or 1, the first host serves requests on its own.'
     }),
     readQuorum: Type.Integer({
       default: bucketDefaults.r,
@@ -240,7 +249,7 @@ export const hostSettingsSchema = Type.Object(
         'Before you lower it, run `carillon repair --wait`: earlier writes may have reached only their own quorum.'
       ),
       description:
-        'R: replicas that a read waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
+        'Number of replicas that a read waits for (R), unless the bucket or the request overrides it. 0 means a quorum: N / 2 rounded down, plus 1.'
     }),
     writeQuorum: Type.Integer({
       default: bucketDefaults.w,
@@ -249,7 +258,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
       onChange: applies(),
       description:
-        'W: replicas that a write waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
+        'Number of replicas that a write waits for (W), unless the bucket or the request overrides it. 0 means a quorum: N / 2 rounded down, plus 1.'
     }),
     durability: Type.Unsafe<BucketProperties['durability']>({
       type: 'string',
@@ -257,31 +266,33 @@ export const hostSettingsSchema = Type.Object(
       default: bucketDefaults.durability,
       onChange: applies(),
       description:
-        'What a replica does before it acknowledges a write, unless the bucket or the request sets it. A `flushed` write survives power loss; a `committed` one survives a crash of the process.'
+        'How durable a write must be before a replica acknowledges it, unless the bucket or the request overrides it. A `flushed` write survives power loss; a `committed` one survives a crash of the process.'
     }),
     resolver: Type.Unsafe<BucketProperties['resolver']>({
       type: 'string',
       enum: [...bucketSchema.resolver.type.values],
       default: bucketDefaults.resolver,
       onChange: applies(
-        'With `last-write-wins`, the host also drops siblings that are stored already, as their keys are read, written or moved. Give all hosts the same value.'
+        'With `last-write-wins`, the host also drops existing siblings when their keys are read, written or moved. Give all hosts the same value.'
       ),
       description:
-        'How concurrent versions are resolved, unless the bucket sets it. `siblings` keeps them until a client merges them; `last-write-wins` keeps the newest and drops the others.'
+        'How concurrent versions are resolved, unless the bucket overrides it. `siblings` keeps them until a client merges them; `last-write-wins` keeps the newest and drops the others.'
     }),
     pairBytesMax: Type.Integer({
       default: limits.pairBytesDefault,
       minimum: 1,
       maximum: limits.pairBytesCeiling,
-      onChange: applies('Larger pairs that are stored can still be read and deleted, but not written again at that size.'),
-      description: 'Largest size of key and value together, in bytes. Larger pairs are refused.'
+      onChange: applies(
+        'Existing pairs above the limit can still be read and deleted, but cannot be written again at that size.'
+      ),
+      description: 'Maximum combined size of a key and its value, in bytes. Larger writes are refused.'
     }),
     hotCacheBytes: Type.Integer({
       default: limits.hotCacheBytesDefault,
       minimum: 0,
       maximum: limits.hotCacheBytesMax,
       onChange: applies(),
-      description: 'Memory of each data thread for records that are read often. 0: no cache.'
+      description: 'Memory that each data thread uses to cache frequently read records, in bytes. 0 disables the cache.'
     }),
     keyIndexBytes: Type.Integer({
       default: 0,
@@ -289,7 +300,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.keyIndexBytesMax,
       onChange: applies(),
       description:
-        'Memory of each data thread for the keys of buckets that are listed often. Short listings of a bucket whose keys do not fit are slower. 0: the threads share 1/32 of the usable memory, and each gets from 16 to 512 MiB.'
+        'Memory that each data thread uses to index the keys of frequently listed buckets, in bytes. If a bucket’s keys do not fit, short listings of it are slower. With 0, the threads share 1/32 of the usable memory, and each gets between 16 and 512 MiB.'
     }),
     ...storageSettings,
     storageKeys: Type.String({
@@ -303,11 +314,11 @@ export const hostSettingsSchema = Type.Object(
         'If stored records need a key that is missing, the host does not start. The same holds for keys from a file or a command.'
       ),
       description:
-        'Keys under which the host encrypts records on disk. The first one encrypts; further ones only decrypt what was written before. Empty: records are not encrypted. `openssl rand -base64 32` makes one.'
+        'Keys with which the host encrypts records on disk. The first key is used for encryption; the others are used only to decrypt older records. If empty, records are not encrypted. Generate a key with `openssl rand -base64 32`.'
     }),
     storageKeysFile: filePath(
       applies(),
-      'File that holds the keys, instead of `storage.keys`. The host notices changes within ten seconds.',
+      'File containing the encryption keys, as an alternative to `storage.keys`. The host picks up changes within ten seconds.',
       'storage.keysFile'
     ),
     storageKeysCommand: Type.String({
@@ -317,7 +328,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'a command for sh',
       onChange: applies(),
       description:
-        'Command that prints the keys, instead of `storage.keys`, for example one that asks a key management service. It runs at each start, and on SIGHUP.'
+        'Command that prints the encryption keys, as an alternative to `storage.keys`. For example, it can query a key management service. It runs at each start and on SIGHUP.'
     }),
     repairBytesPerSecond: Type.Integer({
       key: 'repair.bytesPerSecond',
@@ -326,14 +337,14 @@ export const hostSettingsSchema = Type.Object(
       maximum: 1024 * 1024 * 1024,
       onChange: applies(),
       description:
-        'Maximum bytes per second that a repair exchange between two hosts may transfer. Hosts use less while requests are slow.'
+        'Maximum transfer rate of a repair exchange between two hosts, in bytes per second. Hosts reduce the rate while requests are slow.'
     }),
     requestTimeoutMs: Type.Integer({
       default: limits.requestTimeoutMsDefault,
       minimum: 1,
       maximum: limits.requestTimeoutMsMax,
       onChange: applies(),
-      description: 'Timeout of a request in milliseconds, unless the request sets it.'
+      description: 'Default request timeout in milliseconds. A request can override it.'
     }),
     ...clientLimits,
     token: Type.String({
@@ -342,33 +353,34 @@ export const hostSettingsSchema = Type.Object(
       allowed: '8 to 512 printable ASCII characters without spaces',
       secret: true,
       onChange: applies(),
-      description: 'Token that every client has to send. Empty: no credentials, on loopback only. `carillon token` generates one.'
+      description:
+        'The cluster’s token, which gives a client full access. Prefer a user’s token for applications. If empty, clients need no credentials, which is allowed only on loopback. Generate a token with `carillon token`.'
     }),
-    tokenFile: filePath(applies(), 'File that holds the token, instead of `token`.'),
+    tokenFile: filePath(applies(), 'File containing the cluster’s token, as an alternative to `token`.'),
     clusterSecret: Type.String({
       default: '',
       pattern: '^([\\x21-\\x7e]{16,512})?$',
       allowed: '16 to 512 printable ASCII characters without spaces',
       secret: true,
       onChange: applies(
-        'Hosts with different secrets do not reach each other: see [security.md](security.md) for how to replace it.'
+        'Hosts with different secrets cannot connect to each other. See [security.md](security.md) for how to rotate the secret.'
       ),
       description:
-        'Secret that hosts send to each other in addition to their certificates. Set the same one on every host, and keep it from applications. Empty: no secret, on loopback only.'
+        'Secret with which hosts authenticate to each other, in addition to their certificates. Use the same secret on every host, and do not give it to applications. It may be empty only on loopback.'
     }),
     clusterSecretFile: filePath(
       applies(),
-      'File that holds the secret, instead of `clusterSecret`. While you rotate the secret, keep the old one on a second line.'
+      'File containing the cluster secret, as an alternative to `clusterSecret`. While you rotate the secret, put the previous one on a second line.'
     ),
     tlsCa: filePath(applies(), 'Certificates (PEM) of the authority that signed the hosts’ certificates.', 'tls.ca'),
     tlsCert: filePath(
       applies(),
-      'Certificate (PEM) of this host, followed by any intermediate ones. It has to cover the address at which others reach the host, for use as both server and client.',
+      'Certificate (PEM) of this host, followed by any intermediate ones. It must cover the address at which others reach the host, and be valid for both server and client authentication.',
       'tls.cert'
     ),
     tlsKey: filePath(
       applies(),
-      'Private key (PEM) of `tls.cert`. If `tls.ca`, `tls.cert` and `tls.key` are set, every port except the monitor’s accepts only TLS.',
+      'Private key (PEM) of `tls.cert`. If `tls.ca`, `tls.cert` and `tls.key` are set, every port except the monitoring port accepts only TLS.',
       'tls.key'
     ),
     tlsClients: Type.Unsafe<'token' | 'certificate'>({
@@ -378,7 +390,7 @@ export const hostSettingsSchema = Type.Object(
       default: 'token',
       onChange: applies(),
       description:
-        '`certificate`: clients have to present a certificate of the authority in addition to the token. A certificate that names a user replaces the token. Hosts always have to present a certificate.'
+        'How clients authenticate. With `certificate`, they must present a certificate signed by the authority in addition to the token. A certificate issued for a user replaces the token. Hosts must always present a certificate.'
     }),
     ...autoscaleSettings,
     ...traceSettings,

@@ -11,7 +11,7 @@ export const storageSettings = {
     default: 'deflate',
     onChange: applies('Stored records stay readable in either form.'),
     description:
-      'Whether the host compresses values on disk and in its cache. After a write is acknowledged, it packs small records with a dictionary, and deflates larger values with at most a tenth of a core. `none`: values are stored as received, and reads use less CPU. A bucket with `compression: deflate` has its values deflated in any case.'
+      'Whether the host compresses values on disk and in its cache. Compression happens after a write is acknowledged: small records are packed with a dictionary, and larger values are deflated, using at most a tenth of a core. With `none`, values are stored as received, and reads use less CPU. Values in a bucket with `compression: deflate` are deflated regardless of this setting.'
   }),
   storageHighWater: Type.Number({
     key: 'storage.highWater',
@@ -21,7 +21,7 @@ export const storageSettings = {
     allowed: 'a share from 0 to 1, such as 0.9',
     onChange: applies(),
     description:
-      'Share of the disk that clients may fill. Above it, they can read and delete, and new values are refused (`storage_full`) unless a quorum of the key’s owners has free space. They are also refused once one owner’s data has taken a quarter of the space above it. Repair and moves between hosts continue in the remaining space, so that hosts can be added. 0: all but 5 %, or all but 2 GiB on a larger disk. 1: writes are refused only once the disk is full.'
+      'Fraction of the disk that clients may fill. Above this mark, clients can still read and delete, but new values are refused (`storage_full`) unless a quorum of the key’s owners has free space. They are also refused once any owner’s data has used a quarter of the space above the mark. Repair and rebalancing continue in the remaining space, so that you can add hosts. With 0, the host reserves 5 % of the disk, but no more than 2 GiB. With 1, writes are refused only when the disk is full.'
   }),
   storageDivideBytes: Type.Integer({
     key: 'storage.divideBytes',
@@ -30,7 +30,7 @@ export const storageSettings = {
     maximum: 2 ** 50,
     onChange: applies('A divided table stays divided.'),
     description:
-      'Size at which the table divides itself into several files. 0: a quarter of the memory, and at least 1 GiB. A newcomer already divides if most other hosts have this size. Directories from before this feature divide only by `carillon compact --divide`.'
+      'Size in bytes at which the table is divided into several files. 0 means a quarter of the memory, but at least 1 GiB. A new host divides its table immediately if a majority of the other hosts have reached this size. Data directories created before this feature existed are divided only by `carillon compact --divide`.'
   }),
   scrubBytesPerSecond: Type.Integer({
     key: 'scrub.bytesPerSecond',
@@ -39,14 +39,14 @@ export const storageSettings = {
     maximum: 1024 * 1024 * 1024,
     onChange: applies(),
     description:
-      'Maximum bytes per second that each data thread reads to verify its records. It reads less while requests wait for the disk.'
+      'Maximum rate at which each data thread reads its records to verify them, in bytes per second. It reads more slowly while requests are waiting for the disk.'
   }),
   scrubPeriodMs: Type.Integer({
     key: 'scrub.periodMs',
     default: scrubDefaults.periodMs,
     minimum: 60_000,
     maximum: 366 * 86_400_000,
-    onChange: applies('A shorter period also moves the pass that is already planned.'),
-    description: 'Mean pause between two passes of the scrub, which verifies every record.'
+    onChange: applies('A shorter period also brings forward the pass that is already scheduled.'),
+    description: 'Average pause between two passes of the scrub, which verifies every record, in milliseconds.'
   })
 }

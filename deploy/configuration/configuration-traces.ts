@@ -17,7 +17,7 @@ export const traceSettings = {
     maximum: limits.requestTimeoutMsMax,
     onChange: applies(),
     description:
-      'Requests that take this many milliseconds or more are kept for a while with what each replica did, as are those that fail: `carillon slow`. A lower value shows more, but the latest ones displace the others sooner. 0: none are kept.'
+      'Threshold in milliseconds for `carillon slow`. Requests that take at least this long, and requests that fail, are kept for a while with details of what each replica did. A lower value records more requests, but older ones are dropped sooner. With 0, no requests are kept.'
   }),
   tracesEndpoint: Type.String({
     key: 'traces.endpoint',
@@ -25,14 +25,14 @@ export const traceSettings = {
     standard: ['OTEL_EXPORTER_OTLP_ENDPOINT'],
     onChange: applies(),
     description:
-      'Receiver of traces, which speaks OTLP over HTTP, usually on port 4318. `/v1/traces` is appended. If this and `traces.url` are empty, no traces are exported.'
+      'Base URL of the trace collector, which must accept OTLP over HTTP, usually on port 4318. `/v1/traces` is appended. If both this and `traces.url` are empty, no traces are exported.'
   }),
   tracesUrl: Type.String({
     key: 'traces.url',
     ...receiverUrl,
     standard: ['OTEL_EXPORTER_OTLP_TRACES_ENDPOINT'],
     onChange: applies(),
-    description: 'Instead of `traces.endpoint`: the whole URL of the receiver of traces. Nothing is appended.'
+    description: 'Full URL of the trace collector, as an alternative to `traces.endpoint`. Nothing is appended.'
   }),
   tracesHeaders: Type.String({
     key: 'traces.headers',
@@ -42,7 +42,7 @@ export const traceSettings = {
     standard: ['OTEL_EXPORTER_OTLP_TRACES_HEADERS', 'OTEL_EXPORTER_OTLP_HEADERS'],
     secret: true,
     onChange: applies(),
-    description: 'HTTP headers for the receiver of traces, such as credentials.'
+    description: 'HTTP headers to send to the trace collector, such as credentials.'
   }),
   tracesShare: Type.Number({
     key: 'traces.share',
@@ -51,6 +51,6 @@ export const traceSettings = {
     maximum: 1,
     onChange: applies(),
     description:
-      'Share of the requests without a trace context that are traced: 0.01 is one in a hundred. A higher share shows more, but costs CPU and network for each traced request. Requests that bring a sampled context are always traced.'
+      'Fraction of requests without a trace context that are traced; 0.01 is one in a hundred. A higher value shows more, but each traced request costs CPU time and network traffic. Requests that arrive with a sampled trace context are always traced.'
   })
 }

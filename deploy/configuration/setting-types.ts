@@ -51,6 +51,6 @@ export function filePath<Change extends SettingChange>(onChange: Change, what: s
     default: '',
     maxLength: 4096,
     allowed: 'a file’s path',
-    description: `${what} A relative path starts at the working directory.`
+    description: `${what} A relative path is resolved from the working directory.`
   })
 }

@@ -141,7 +141,7 @@ t.test('carillon COMMAND --help → says which role or grant it needs', async t 
     await run(terminal, ...words, '--help')
     return terminal.out
   }
-  t.match(await helpOf('user', 'add'), /In a cluster with users, it needs the role admin\.\n$/)
-  t.match(await helpOf('bucket', 'get'), /it needs a grant for keys of the bucket, or the role operator/)
-  t.notMatch(await helpOf('backup', 'verify'), /it needs/)
+  t.match(await helpOf('user', 'add'), /If the cluster has users, this command requires the admin role\.\n$/)
+  t.match(await helpOf('bucket', 'get'), /requires a grant for keys of the bucket, or the operator role/)
+  t.notMatch(await helpOf('backup', 'verify'), /this command requires/)
 })

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { commandDocument } from '../../cli/command-document.ts'
+import { commandDocument, leafCommands } from '../../cli/command-document.ts'
+import { wholeProgram } from '../../cli/command-line.ts'
 import { entries, run, TestTerminal } from './test-terminal.ts'
 
 async function helpOf(...words: readonly string[]): Promise<string> {
@@ -28,5 +29,49 @@ t.test('--help: notes of a command or subcommand → shown whole, within the wid
 t.test('--help: an indented note → keeps its lines; a whole number → its bounds', async t => {
   const help = await helpOf('import')
   t.match(help, /\n {2}\{"key": .*\}\n {2}\{"key_base64": .*\}\n/)
-  t.match(help, 'most pairs in flight [1 to 1024] (default: 256)')
+  t.match(help, 'maximum number of pairs in flight [1 to 1024] (default: 256)')
+})
+
+/** The long names of the options in a help text, under their headings and in the order shown. */
+function optionGroupsOf(help: string): Map<string, string[]> {
+  const sections = [...help.matchAll(/^(\S.*):\n((?: {2}-.*\n(?: {3}.*\n)*)+)/gm)]
+  return new Map(sections.map(([, heading, lines]) => [heading!, lines!.match(/(?<=^ {2}(?:-\w, )?)--[\w-]+/gm) ?? []]))
+}
+
+t.test('--help: every command → its own options first, and those for connecting last, in a group of their own', async t => {
+  const login = ['--servers', '--token', '--token-file', '--creds', '--nkey', '--inbox-prefix', '--cluster', '--connect-timeout']
+  const tls = ['--tls-ca', '--tls-cert', '--tls-key', '--tls-handshake-first']
+  const connecting = new Set([...login, ...tls, '--timeout', '--data', '--storage-keys-file', '--pair-bytes-max'])
+  for (const [name, command] of leafCommands(await wholeProgram(entries, new TestTerminal()))) {
+    const groups = optionGroupsOf(await helpOf(...name.split(' ')))
+    const headings = [...groups.keys()]
+    const flags = command.options.map(({ long }) => long!)
+    // Without --servers, options such as --token and --data configure the command itself, as they do for a host.
+    const expected = flags.includes('--servers') ? flags.filter(flag => connecting.has(flag)) : []
+    t.strictSame([...groups.values()].flat().toSorted(), [...flags, '--help'].toSorted(), `${name}: each option once`)
+    t.equal(headings[0], 'Options', name)
+    t.strictSame(groups.get('Connection options') ?? [], expected, name)
+    if (expected.length > 0) t.equal(headings.at(-1), 'Connection options', name)
+  }
+})
+
+t.test('--help: put and import → their own options come before those for the quorum', async t => {
+  const put = optionGroupsOf(await helpOf('put'))
+  t.strictSame(put.get('Options')?.slice(0, 2), ['--context', '--create'])
+  t.strictSame(put.get('Quorum options'), [
+    '--write',
+    '--pw',
+    '--dw',
+    '--durability',
+    '--consistency',
+    '--no-sloppy',
+    '--receipt'
+  ])
+  const headings = [...optionGroupsOf(await helpOf('import')).keys()]
+  t.strictSame(headings, ['Options', 'From Redis', 'From etcd', 'Quorum options', 'Connection options'])
+})
+
+t.test('--help: a command or subcommand without a description → its summary, as a sentence', async t => {
+  t.match(await helpOf('hosts'), '\n\nList the hosts.\n\n')
+  t.match(await helpOf('groups', 'list'), '\n\nList the consumer groups and their lag.\n\n')
 })
