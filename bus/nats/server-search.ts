@@ -137,7 +137,8 @@ export async function firstToSucceed(
   for (const address of addresses) {
     const latest = attempt(address)
     begun.push(latest)
-    const found = await Promise.race([first(), latest.catch(() => undefined), wait(afterMs, undefined)])
+    // The timer outlives the search, and must not keep the program alive.
+    const found = await Promise.race([first(), latest.catch(() => undefined), wait(afterMs, undefined, { ref: false })])
     if (found !== undefined) return found
   }
   return first()

@@ -45,7 +45,7 @@ async function examine(server: string, tls: TlsMaterial | undefined, limit: Abor
     ({ port }): Port => port ?? 'client',
     () => undefined
   )
-  const isSilent = await Promise.race([greeted.then(() => false), wait(greetingMsMax, true)])
+  const isSilent = await Promise.race([greeted.then(() => false), wait(greetingMsMax, true, { ref: false })])
   if (!isSilent || limit.aborted) return greeted
   const address = addressOfServer(server)
   if ((await replyAt(connect(address), limit)) === 'http') return 'http'

@@ -3,6 +3,8 @@ import { errors } from 'nats'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats, isRefusal } from '../../bus/nats/nats-connect.ts'
+import { firstToSucceed } from '../../bus/nats/server-search.ts'
+import { wrongPorts } from '../../bus/nats/wrong-port.ts'
 import { natsServerFor, ownPorts } from './nats-fixture.ts'
 import { unsteadyFront } from './unsteady-front.ts'
 
@@ -45,4 +47,13 @@ t.test('connect: no server greets → a timeout if one is silent, and otherwise 
   const closed = [`127.0.0.1:${(await ownPorts()).client}`, `127.0.0.1:${(await ownPorts()).client}`]
   await t.rejects(connectToNats({ servers: [(await addressThat(t)).url, ...closed], timeout: 300 }), errors.TimeoutError)
   await t.rejects(connectToNats({ servers: closed, timeout }), /connection refused/)
+})
+
+t.test('search: an address answers or refuses at once → no timer is left that keeps the program alive', async t => {
+  const timers = (): number => process.getActiveResourcesInfo().filter(kind => kind === 'Timeout').length
+  const closed = `127.0.0.1:${(await ownPorts()).client}`
+  const before = timers()
+  t.equal(await firstToSucceed(['near', 'far'], 10_000, async address => address), 'near')
+  t.same(await wrongPorts([closed], ['client'], undefined), [])
+  t.ok(timers() <= before)
 })
