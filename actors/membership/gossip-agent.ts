@@ -52,7 +52,7 @@ import {
   spreadSoon,
   isDirect
 } from './gossip-state.ts'
-import { observeSuccession, successionRound, successorAtStart } from './gossip-succession.ts'
+import { cancelIfCorrected, observeSuccession, successionRound, successorAtStart } from './gossip-succession.ts'
 import { sendRows, setTable, spread, syncWith, takeRows, takeSync, tellTable } from './gossip-sync.ts'
 import { forgetReturns, publish, shapeAfterRestart } from './gossip-view.ts'
 import type { ReachedMember } from './reach-protocol.ts'
@@ -95,6 +95,7 @@ export const gossipAgent: Behaviour<GossipState, AgentMessage, undefined, System
     observeClock(state, context)
     observeHealing(state, context)
     observeSuccession(state, context)
+    cancelIfCorrected(state, context)
     beginRun(state, known, context)
     round(state, context)
     publish(state, context)

@@ -15,7 +15,15 @@ import { hasVotes } from '../ring/bucket-table.ts'
 import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, isLivingOther, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
+import {
+  type GossipContext,
+  type GossipState,
+  isLivingOther,
+  refuse,
+  ringRowsOf,
+  saveSuccession,
+  selfOf
+} from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
 /**
@@ -119,11 +127,13 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
     publish(state, context)
     return replyWithStatus(state, subject.uid, replyTo, context)
   }
-  const responsible = responsibleHostFor(members, self, subject)
+  const responsible =
+    responsibleHostFor(members, self, subject) ?? (order === 'give-up' ? waitingSuccessorOf(state, self, name) : undefined)
   if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
   if (order === 'give-up' && responsible === self) {
     if (deathIn(self, subject.uid)?.order === 'heal' && !isSucceeding(self))
       return refuse(replyTo, fault('bad_request', `${name} is taken out by healing: run carillon abort to cancel that`), context)
+    if (state.successor.succession?.name === name) saveSuccession(state, { hasBegun: true }, context)
     takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   } else if (order === 'begin') {
     const why =
@@ -192,6 +202,14 @@ function responsibleHostFor(members: readonly Member[], self: Member, subject: M
   const removes = (member: Member): boolean =>
     member.removing === subject.uid || (deathIn(member, subject.uid)?.order ?? 'replace') !== 'replace'
   return [self, ...members].find(member => member.state !== 'down' && !isGone(member.state) && removes(member))
+}
+
+/** A running newcomer that is waiting to replace this host because of its setting `replaces`. */
+function waitingSuccessorOf({ members, successor }: GossipState, self: Member, name: string): Member | undefined {
+  return [self, ...members.members].find(member => {
+    const notice = member === self ? successor.notice : member.healing?.succession
+    return notice?.of === name && notice.stage === 'waiting' && member.state !== 'down' && !isGone(member.state)
+  })
 }
 
 /** The host to carry out a new removal: one that is up, or else one that can be once the dead no longer hold it up. */

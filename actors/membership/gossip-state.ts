@@ -432,6 +432,13 @@ export function isFirst(state: GossipState, what: string): boolean {
   return true
 }
 
+/** Changes what this host remembers about its setting `replaces`. */
+export function saveSuccession(state: GossipState, changed: Partial<Succession>, context: GossipContext): void {
+  state.successor.succession = { ...state.successor.succession!, ...changed }
+  state.file.changed('gossip')
+  publishSoon(state, context)
+}
+
 /** Publishes after a short delay, so that several changes are published together. */
 export function publishSoon(state: GossipState, context: GossipContext): void {
   if (state.isPublishing) return

@@ -1,5 +1,5 @@
 import { isGone, type SuccessionNotice } from '../../model/membership/membership.ts'
-import { roleOf } from '../../model/moves/step/transitions.ts'
+import { isSucceeding, roleOf } from '../../model/moves/step/transitions.ts'
 import { isOnlyOutage, judgeSuccession, type Succession, successionDelayMs, targetOf } from '../../model/moves/succession.ts'
 import { wireOfJointJoinsAndHealing, wireOfSuccessors } from '../../model/wire-version.ts'
 import { replicaCountsIn } from '../ring/bucket-table.ts'
@@ -12,8 +12,8 @@ import {
   type GossipContext,
   type GossipState,
   isFirst,
-  publishSoon,
   ringRowsOf,
+  saveSuccession,
   selfOf,
   speaks,
   type SuccessorWatch
@@ -26,6 +26,16 @@ export function successorAtStart(saved: Succession | undefined, context: GossipC
   const { replaces: name } = context.resources
   const succession = name === undefined ? undefined : saved?.name === name ? saved : { name, mayJoin: saved?.mayJoin }
   return { succession, countedMs: context.now(), watchedMs: 0, downMs: 0, notice: undefined }
+}
+
+/** Called at the start, before this host can continue a replacement that its setting had begun. */
+export function cancelIfCorrected(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  const { replaces } = context.resources
+  const subject = isSucceeding(self) ? state.members.get(self.replaces!) : undefined
+  if (subject === undefined || replaces === undefined || replaces === subject.name) return
+  takeRingEvent(state, { kind: 'revoke-death', subject }, context)
+  context.log.warn({ member: subject.name, replaces }, 'cancelled the replacement of a host that the setting no longer names')
 }
 
 export function observeSuccession({ successor }: GossipState, { metrics }: GossipContext): void {
@@ -71,12 +81,10 @@ function advance(
   }
   successor.watchedMs += passedMs
   if (roleOf(self) === 'replacing') return whileReplacing(state, context)
-  // An operator has decided otherwise.
-  if (self.planned !== undefined) return undefined
   const members = ringRowsOf(state)
   const target = targetOf(succession, members)
   if (target !== undefined && succession.target === undefined)
-    save(state, { target: { uid: target.uid, incarnation: target.incarnation } }, context)
+    saveSuccession(state, { target: { uid: target.uid, incarnation: target.incarnation } }, context)
   successor.downMs = target !== undefined && isOnlyOutage(target, members) ? successor.downMs + passedMs : 0
   const delayMs = successionDelayMs / periodsOf(context.resources).haste
   const verdict = judgeSuccession({
@@ -94,16 +102,18 @@ function advance(
     case 'waiting':
       return { of, stage: 'waiting', text: `is waiting to replace ${of}: ${verdict.why}` }
     case 'refused':
-      if (succession.refusal === undefined) save(state, { refusal: verdict.why }, context)
+      if (succession.refusal === undefined) saveSuccession(state, { refusal: verdict.why }, context)
+      // An operator has decided that it joins.
+      if (self.planned !== undefined) return undefined
       return { of, stage: 'refused', text: `will not replace ${of}: ${verdict.why}` }
     case 'needless':
       explainNoEffect(state, verdict.why, context)
       if (succession.mayJoin !== true) return undefined
-      save(state, { mayJoin: undefined }, context)
+      saveSuccession(state, { mayJoin: undefined }, context)
       if (self.isWaiting === true) takeRingEvent(state, { kind: 'join' }, context)
       return undefined
     default:
-      save(state, { hasBegun: true }, context)
+      saveSuccession(state, { hasBegun: true }, context)
       takeRingEvent(state, { kind: 'succeed', subject: verdict.subject }, context)
       return whileReplacing(state, context)
   }
@@ -113,7 +123,7 @@ function advance(
 function whileReplacing(state: GossipState, context: GossipContext): SuccessionNotice | undefined {
   const self = selfOf(state, context)
   const { name: of, hasBegun } = state.successor.succession!
-  if (hasBegun !== true) save(state, { hasBegun: true }, context)
+  if (hasBegun !== true) saveSuccession(state, { hasBegun: true }, context)
   if (state.members.get(self.replaces!)?.name !== of) return undefined
   const obstacles = obstaclesTo(state, self)
   const text = obstacles.length === 0 ? `is replacing ${of}` : `is waiting to replace ${of}: ${obstacles.join('; ')}`
@@ -123,10 +133,4 @@ function whileReplacing(state: GossipState, context: GossipContext): SuccessionN
 function explainNoEffect(state: GossipState, why: string, context: GossipContext): void {
   if (isFirst(state, 'replaces'))
     context.log.info({ replaces: context.resources.replaces }, `the setting replaces has no effect, because ${why}`)
-}
-
-function save(state: GossipState, changed: Partial<Succession>, context: GossipContext): void {
-  state.successor.succession = { ...state.successor.succession!, ...changed }
-  state.file.changed('gossip')
-  publishSoon(state, context)
 }

@@ -23,6 +23,7 @@ export interface Succession {
   readonly name: string
   /** The host with that name, as the successor first saw it. */
   readonly target?: Pick<Member, 'uid' | 'incarnation'> | undefined
+  /** Set once the replacement has begun, or an operator has cancelled it. The setting begins no further attempt. */
   readonly hasBegun?: true | undefined
   /** Why the setting no longer applies. This is final. */
   readonly refusal?: string | undefined
@@ -88,7 +89,9 @@ export function judgeSuccession(facts: SuccessionFacts): SuccessionVerdict {
     return refused(`this datacenter has no host of that name (${hint}). Correct the setting replaces, or ${joinAdvice(self)}`)
   }
   const heir = members.find(each => each.name !== name && placeOf(each) === placeOf(subject) && isOwner(each, members))
-  if (heir !== undefined) return refused(`${heir.name} has taken that place. Stop ${self.name}, or ${joinAdvice(self)}`)
+  // Two owners have the same place if a new host was given the name of one that had been replaced.
+  if (heir !== undefined && !isOwner(subject, members))
+    return refused(`${heir.name} has taken that place. Stop ${self.name}, or ${joinAdvice(self)}`)
   if (isGone(subject.state)) return { stands: 'needless', why: `${name} is no longer a member` }
   if (hasRun(subject, facts)) return refused(`${name} has been running since ${self.name} first started. ${choices(facts)}`)
   if (succession.hasBegun === true) return refused(`the replacement was cancelled. ${choices(facts)}`)
@@ -110,14 +113,21 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   const { name, uid } = subject
   if (self.zone !== subject.zone)
     return `${name} is in zone ${subject.zone}, not ${self.zone}. Empty the data directory of ${self.name}, and start it in that zone`
+  if (self.planned !== undefined)
+    return `${self.name} is joining as part of a plan. Run carillon abort, or start another new host as the successor`
   const risk = riskOf(subject, facts)
   if (risk !== undefined) return `${risk}. To accept the loss, run ${replaceCommand(facts)}`
   if (!facts.canHeal) return `a member runs a release that does not support this. Run ${replaceCommand(facts)}`
+  if (mayHaveWatched(subject, facts))
+    return `${self.name} has lost its data directory, and cannot tell whether ${name} has been running since its first start. If that is the right host, run ${replaceCommand(facts)}`
   if (!hasWaited) return `${name} has to stay down for a minute. To begin at once, run ${replaceCommand(facts)}`
   if (members.some(each => each.name === name && each !== subject && !isGone(each.state)))
     return `${name} went down again while it was restoring a lost disk. Run ${replaceCommand(facts)}`
   if (members.some(each => each.name === self.name && each !== self && !isGone(each.state)))
     return `the former identity of ${self.name} has to be removed first`
+  const rival = changesOf(members).find(({ replaced, by }) => replaced === subject && by.state === 'down')?.by
+  if (rival !== undefined)
+    return `${rival.name} went down while it was replacing ${name}. Start that host, or run carillon remove ${rival.name}`
   const obstacle = whyNotReplace(self, uid, members)?.detail
   if (obstacle !== undefined) return obstacle
   const staged = planIn(members)?.plan.changes.find(each => each.kind === 'replace' && each.replaced === uid)
@@ -134,6 +144,20 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (unsteady.length > 0) return `it has to hear from ${namesOf(unsteady)} first`
   if (hasRoom(subject, owners, facts)) return undefined
   return `the data would not fit on its disk. Enlarge the disk, or run carillon replace ${name} ${self.name} && carillon commit --ignore-room`
+}
+
+/**
+ * Whether a former identity of the successor may have had the same setting, so that this may be a later outage. Its row does not
+ * say so if it was written beside an earlier release. In another zone, it could not have replaced the subject.
+ */
+function mayHaveWatched(subject: Member, { self, members }: SuccessionFacts): boolean {
+  return members.some(
+    ({ name, uid, zone, healing }) =>
+      name === self.name &&
+      uid !== self.uid &&
+      zone === subject.zone &&
+      (healing?.succession?.of ?? subject.name) === subject.name
+  )
 }
 
 /** Why acknowledged writes may be lost with the subject. Only an operator can accept that. */

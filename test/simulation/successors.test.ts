@@ -222,6 +222,115 @@ t.test('successor: its host returns as the replacement begins → that host stay
   t.ok(rig.survivesOutage('h2'))
 })
 
+const absences: Record<string, readonly [begin: (rig: Rig) => void, end: (rig: Rig) => void]> = {
+  stopped: [rig => rig.cluster.kill('h4', false), rig => rig.cluster.start('h4')],
+  frozen: [rig => rig.cluster.host('h4').pause(), rig => rig.cluster.host('h4').resume()]
+}
+
+for (const [what, [begin, end]] of Object.entries(absences))
+  t.test(`successor: ${what} during the replacement, while its host returns and goes down again → that host stays`, async t => {
+    const rig = new Rig(19, 3)
+    rig.lose('h2')
+    rig.launch('h2')
+    rig.until(() => rig.row('h4')?.replaces !== undefined)
+    begin(rig)
+    rig.run(downMs)
+    rig.cluster.start('h2')
+    rig.run(downMs)
+    rig.lose('h2')
+    end(rig)
+    t.ok(rig.survivesOutage('h2'))
+    t.match(rig.notice('h4'), /^will not replace h2: h2 has been running/)
+    rig.cluster.start('h2')
+    rig.expectService(t, ['h1', 'h2', 'h3'])
+  })
+
+t.test(
+  'successor: loses its disk after a refusal that no row shows, or a return that it missed → waits for an operator',
+  async t => {
+    for (const isMixed of [true, false]) {
+      const rig = new Rig(20, 3)
+      if (isMixed) rig.downgrade('h3')
+      else rig.lose('h2')
+      rig.launch('h2')
+      rig.lose('h4')
+      rig.cluster.start('h2')
+      rig.run(5_000)
+      rig.lose('h2')
+      rig.putBack('h4')
+      rig.run(downMs)
+      t.ok(rig.survivesOutage('h2'))
+      if (!isMixed) t.match(rig.notice('h4'), /h4 has lost its data directory.*carillon replace h2 h4 --commit$/)
+      rig.commit('h1', { kind: 'replace', host: 'h4', replaced: 'h2' })
+      rig.expectService(t, ['h1', 'h3', 'h4'])
+    }
+  }
+)
+
+for (const [dead, owners] of [
+  ['h2', ['h1', 'h3', 'h4', 'h5']],
+  ['h4', ['h1', 'h2', 'h3', 'h5']]
+] as const)
+  t.test(`successor: h4 has replaced h2, a new host has that name, and ${dead} dies → it is replaced`, async t => {
+    const rig = new Rig(21, 3)
+    rig.lose('h2')
+    rig.launch('h2')
+    rig.expectService(t, ['h1', 'h3', 'h4'])
+    rig.cluster.wipe('h2')
+    rig.cluster.startAnyway('h2')
+    t.ok(rig.settles())
+    rig.lose(dead)
+    rig.launch(dead)
+    rig.expectService(t, owners)
+  })
+
+t.test('successor: carillon remove --abort while it waits → it does not begin, also after a restart', async t => {
+  for (const at of ['h1', 'h4']) {
+    const rig = new Rig(22, 3)
+    rig.lose('h2')
+    rig.launch('h2')
+    t.equal(rig.remove(at, 'h2', false, 'give-up'), 'up')
+    rig.restart('h4')
+    t.ok(rig.survivesOutage('h2'))
+    t.match(rig.notice('h4'), /the replacement was cancelled/)
+  }
+})
+
+t.test('successor: restarts with another name during the replacement → cancels it, and the new name applies', async t => {
+  const rig = new Rig(23, 3)
+  rig.lose('h2')
+  rig.launch('h2')
+  rig.until(() => rig.row('h4')?.replaces !== undefined)
+  rig.cluster.machine('h4').replaces = 'h22'
+  rig.restart('h4')
+  t.ok(rig.survivesOutage('h2'))
+  t.match(rig.notice('h4'), /^will not replace h22: this datacenter has no host of that name/)
+})
+
+t.test('successor: an earlier one has died during the replacement → names that host, and begins once it is removed', async t => {
+  const rig = new Rig(24, 3)
+  rig.lose('h2')
+  rig.launch('h2')
+  rig.until(() => rig.row('h4')?.replaces !== undefined)
+  rig.lose('h4')
+  rig.launch('h2')
+  rig.run(dueMs)
+  t.match(rig.notice('h5'), /h4 went down while it was replacing h2.*carillon remove h4$/)
+  rig.remove('h1', 'h4')
+  rig.expectService(t, ['h1', 'h3', 'h5'])
+})
+
+t.test('successor: its join is part of a plan that the dead host blocks → says so, and begins after an abort', async t => {
+  const rig = new Rig(25, 3)
+  rig.commit('h1', { kind: 'join', host: rig.newcomer() })
+  rig.lose('h2')
+  rig.cluster.machine('h4').replaces = 'h2'
+  rig.restart('h4')
+  t.match(rig.notice('h4'), /h4 is joining as part of a plan. Run carillon abort/)
+  rig.plan('h1', { what: 'abort' })
+  rig.expectService(t, ['h1', 'h3', 'h4'])
+})
+
 t.test('successor: carillon remove --abort, or the abort of a plan that has adopted it → it does not begin again', async t => {
   for (const isPlanned of [false, true]) {
     const rig = new Rig(9, 3)

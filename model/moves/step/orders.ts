@@ -59,9 +59,10 @@ function withdrawRemoval(draft: Draft): void {
   const replaces = roleOf(self) === 'replacing'
   const fields = { member: subject.name, uid: subject.uid }
   if (isSucceeding(self)) {
-    if (!isBack) return
+    // It may have returned and gone down again while this host was stopped or cut off.
+    if (!isBack && subject.incarnation <= (deathIn(self, subject.uid) ?? subject).incarnation) return
     cancel(draft, 'replace')
-    draft.log('warn', 'the host that this one was replacing is back, and keeps its place', fields)
+    draft.log('warn', 'the host that this one was replacing has returned, and keeps its place', fields)
   } else if (isHealing(self)) {
     const plan = duePlanOf(draft)?.plan
     if (!isBack && plan?.by === 'healing' && plan.id === self.planned) return
