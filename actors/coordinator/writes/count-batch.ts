@@ -69,7 +69,12 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
   /** The batch that departs when this one ends. */
   #next: CountBatch | undefined = undefined
 
-  constructor(first: RoutedRequest<PutRequest>, before: CountBatch | undefined, state: CoordinatorState, context: CoordinatorContext) {
+  constructor(
+    first: RoutedRequest<PutRequest>,
+    before: CountBatch | undefined,
+    state: CoordinatorState,
+    context: CoordinatorContext
+  ) {
     this.id = state.nextOperation++
     this.#first = first
     state.countBatches.set(first.request.key, this)
