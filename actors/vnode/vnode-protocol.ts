@@ -95,7 +95,7 @@ export type VnodeMessage =
       readonly expiresMs: number
       /**
        * False if another host is the first reachable owner. The reply is then `crowded` if the key already has many versions and
-       * this write would add one.
+       * this write would add one, or if the write sets or touches a counted number.
        */
       readonly isFirst?: boolean | undefined
       /**

@@ -28,7 +28,7 @@ export type PutStage = OpenStage | Restart | 'acknowledged' | 'failed'
 
 /**
  * - `asked`, `minted`: the vnode was sent the write, and has made the version
- * - `crowded`: the key is growing towards its limits, and only its first owner may add a version
+ * - `crowded`: the key is growing towards its limits, or is being counted, and only its first owner may make this write
  * - `changed`: the condition does not hold at the vnode
  * - `full`: the key has reached its limit of versions or bytes
  * - `rival`: an owner holds a version that the write has not seen, or whose stamp it does not exceed
@@ -64,7 +64,7 @@ const steps: Record<OpenStage, Partial<Record<PutEvent, (facts: PutFacts) => Put
   },
   minting: {
     minted: () => 'replicating',
-    // If several owners added versions at once, their merge could exceed the key's limits.
+    // If several owners added versions at once, their merge could exceed the key's limits. For counts, see `racesCounts`.
     crowded: () => 'forwarding',
     // Another write came between the read and the vnode. The client's condition may hold for that one too.
     changed: ({ mayRecheck }) => (mayRecheck ? 'rechecking' : 'failed'),

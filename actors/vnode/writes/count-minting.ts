@@ -3,7 +3,7 @@ import type { CausalContext } from '../../../model/causal-context.ts'
 import { afterCount, type Count, type StoredNumber } from '../../../model/count.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
-import { countedTypeAfter } from '../../../model/versions/counted-versions.ts'
+import { countedTypeAfter, isCounted } from '../../../model/versions/counted-versions.ts'
 import { contextForClient, merge, type Siblings } from '../../../model/versions/siblings.ts'
 import { digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -43,6 +43,14 @@ export function mintCounts(message: Write, local: Siblings, context: VnodeContex
   const counted = counting.counts.map(count => (nowMs < count.deadlineMs ? apply(count) : timeIsUp))
   if (last === undefined) return (counted.find(result => result !== timeIsUp) ?? timeIsUp) as Fault
   return { kind: 'minted', siblings: last.siblings, context: last.context, counted }
+}
+
+/**
+ * Whether the write is a set or a touch of a counted number. Only the first owner has the latest count. At another owner, a touch
+ * would renew a count that has been replaced. A set would be written a second time, and undo the counts that had followed it.
+ */
+export function racesCounts({ replacesAll, renews }: Write, local: Siblings): boolean {
+  return renews === undefined ? replacesAll === true && local.versions.some(isCounted) : renews.versions.some(isCounted)
 }
 
 function concurrentValuesFault(size: number): Fault {

@@ -17,7 +17,7 @@ import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Replicate, VnodeReply, Write } from '../vnode-protocol.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { BusyKeys } from './busy-keys.ts'
-import { mintCounts } from './count-minting.ts'
+import { mintCounts, racesCounts } from './count-minting.ts'
 import { declineGrowth } from './declined-values.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import {
@@ -107,6 +107,7 @@ function draftOf(state: WritingVnode, message: Write, before: Uint8Array | undef
   const admitted = state.floors.isAny ? admittedWrite(state, message, local) : message
   if (admitted === undefined) return readIsPurged
   if (message.counting !== undefined) return mintCounts(admitted, local, context)
+  if (message.isFirst === false && racesCounts(message, local)) return crowded
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs = mintedStampOf(message, local, state.busyKeys, context)
