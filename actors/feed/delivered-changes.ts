@@ -207,7 +207,7 @@ export function shownAt(record: Uint8Array, nowMs: number, expires = false): Sho
   const all = decodeSiblings(record)
   if (!hasValue(all, nowMs)) {
     const { versions } = withoutOutranked(all)
-    const isExpiry = versions.some(version => !version.tombstone) || versions.every(isErased)
+    const isExpiry = hasValue(all, 0) || versions.every(isErased)
     const expiredMs = isExpiry ? lastExpiryOf(all, Number.MAX_SAFE_INTEGER) : 0
     return { op: isExpiry ? 'expire' : 'delete', record, siblings: all, state: stateOf(digestOf(record), isExpiry), expiredMs }
   }
