@@ -5,7 +5,8 @@ import { shownContext } from '../../model/consistent/shown-value.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
-import { hasValue } from '../../model/mergeable/folded.ts'
+import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
+import { isCounted } from '../../model/versions/counted-versions.ts'
 import {
   emptySiblings,
   hasVersion,
@@ -16,6 +17,7 @@ import {
   type Sibling,
   type Siblings
 } from '../../model/versions/siblings.ts'
+import { isSameDot } from '../../model/versions/version-vector.ts'
 import type { KeyOwners } from './key-owners.ts'
 import {
   areSame,
@@ -80,7 +82,7 @@ export async function mergeRecord(
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
     if (!terms.isDry) await spread(owners, before)
-    if (isReserved || before.versions.every(({ tombstone }) => tombstone)) return leftOut('deleted')
+    if (isReserved || !hasValue(before, 0)) return leftOut('deleted')
     return isInDoubt ? leftOut('obsolete') : done('known')
   }
   // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
@@ -93,6 +95,9 @@ export async function mergeRecord(
   if (dropped.some(({ modifiedMs }) => modifiedMs > lastMs)) return leftOut('obsolete')
   // What replaced these may be hidden itself, and the merge would have neither. In a counter, each id replaces only its own part.
   if (mayHide && type !== 'counter' && dropped.length > 0) return leftOut('obsolete')
+  // Counts do not stay beside concurrent values and deletes, but lose to them.
+  if (hidesLaterCount(before, siblings, merged, core.wallMs())) return done('known')
+  if (isLive && siblings.versions.some(isCounted) && !hasValue(merged, 0)) return leftOut('deleted')
   const store = await wayToStore(owners, merged)
   // Floors refuse the backup's tombstone, but the cluster still has what it replaced.
   if (store === undefined && isDeleted(merged) && isPresent) {
@@ -163,6 +168,21 @@ function hidesLaterValue(present: Siblings, { versions }: Siblings): boolean {
       version.modifiedMs > writtenMs &&
       covers(present.context, version.vnode, version.counter) &&
       !hasVersion(present, version)
+  )
+}
+
+/** Whether the key shows a count that is later than all of the backup's versions, and would lose to one of them. */
+function hidesLaterCount(present: Siblings, backup: Siblings, merged: Siblings, nowMs: number): boolean {
+  const isShownIn = (record: Siblings, count: Sibling): boolean =>
+    shownVersions(record, nowMs).some(shown => isSameDot(shown, count))
+  const backupMs = newest(backup)?.modifiedMs ?? 0
+  return present.versions.some(
+    version =>
+      isCounted(version) &&
+      version.modifiedMs > backupMs &&
+      hasVersion(merged, version) &&
+      isShownIn(present, version) &&
+      !isShownIn(merged, version)
   )
 }
 
