@@ -316,7 +316,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    */
   async increment(key: StoreKey, options?: IncrementOptions): Promise<Incremented> {
     if (options?.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.increment(key, rest))
-    return increment(this.#ports, keyIn(this.name, key), options)
+    return increment(this.#ports, keyIn(this.name, key), options, this.#session)
   }
 
   /**
@@ -347,7 +347,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         if (found === undefined || found.siblings.length < 2 || !resolvers.isAny) return found
         return order.callBack(line, () => this.#merged(ownKey, got, found, { timeoutMs }))
       }
-      return take({ read, delete: remove, pause, random, nowMs })
+      return take({ read, delete: remove, pause, random, nowMs }, quorum)
     })
     return taken && { ...taken, receipt }
   }

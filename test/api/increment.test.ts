@@ -176,15 +176,60 @@ t.test(
   }
 )
 
+t.test(
+  'increment: records as the first release with counts stored them → their marks are read, hidden and continued',
+  async t => {
+    const { hosts, store } = await rigOf(t)
+    const bucket = store.bucket('plain')
+    const stored = (head: string, rest: string) => Buffer.concat([Buffer.from(head, 'hex'), Buffer.from(rest, 'latin1')])
+    const begunAtZero = stored('0109015a010100015a01011c78c2ff97f241794229', 'application/json; counted=0-1735689601020\x0241')
+    const afterSet = stored(
+      '0109015a010300015a01031c55b50098f241794235',
+      'application/json; counted=1735689601026-1735689601026\x03101'
+    )
+    /** The newest count, of a series that began between the other two. It has missed only the set. */
+    const rival = recordOf(vnodeIdOf(50, 1), 1, {
+      value: Buffer.from('7'),
+      contentType: 'application/json; counted=0-1735689601023',
+      modifiedMs: 1_735_689_700_000
+    })
+    const besideRival = (record: Uint8Array) => encodeSiblings(merge(decodeSiblings(record), decodeSiblings(rival)))
+    const cases = [
+      [begunAtZero, 41, '0-1735689601020'],
+      [afterSet, 101, '1735689601026-1735689601026'],
+      [besideRival(begunAtZero), 7, '0-1735689601023'],
+      [besideRival(afterSet), 101, '1735689601026-1735689601026']
+    ] as const
+    for (const [at, [record, value, origin]] of cases.entries()) {
+      const key = keyOfText('plain', `k${at}`)
+      for (const host of hosts.hosts.keys()) hosts.plant(host, key, record)
+      fits(t, await bucket.get(`k${at}`), { siblings: [{ value, contentType: 'application/json' }] })
+      t.equal((await bucket.increment(`k${at}`)).value, value + 1)
+      const { siblings } = await hosts.core.get(key, {}, 30_000)
+      fits(t, decodeSiblings(siblings).versions, [{ contentType: `application/json; counted=${origin}` }])
+    }
+  }
+)
+
 t.test('increment: an earlier client writes the stored content type back → its value is not taken for a count', async t => {
   const bucket = (await rigOf(t)).store.bucket<number>('plain')
   await bucket.increment('k')
   fits(t, await bucket.get('k'), { siblings: [{ value: 1, contentType: 'application/json' }] })
   for (const text of ['10', '20'])
     await bucket.putBytes('k', Buffer.from(text), { contentType: 'application/json; counted=0-10' })
+  // Two hosts may stamp the puts in the same millisecond.
+  t.strictSame(new Set((await bucket.get('k'))?.siblings.map(({ value }) => value)), new Set([10, 20]))
+})
+
+t.test('increment in a session → its next put replaces the number, instead of hiding it', async t => {
+  const { hosts, store } = await rigOf(t)
+  const bucket = store.session().bucket<number>('plain')
+  await bucket.put('k', 5)
+  await Promise.all([bucket.increment('k'), bucket.put('k', 0, { ttl: 600 })])
+  const { siblings } = await hosts.core.get(keyOfText('plain', 'k'), {}, 30_000)
   t.strictSame(
-    (await bucket.get('k'))?.siblings.map(({ value }) => value),
-    [20, 10]
+    decodeSiblings(siblings).versions.map(({ value }) => Buffer.from(value).toString()),
+    ['0']
   )
 })
 
@@ -244,6 +289,18 @@ t.test('take: the key changes before the delete → the new value; the delete is
   hosts.onRequest = (_, { kind }) => (kind === 'delete' ? unknown : undefined)
   await rejectsWith(t, bucket.take('j'), { outcome: 'indeterminate' })
   t.equal(hosts.requests.filter(({ kind }) => kind === 'delete').length, 1)
+})
+
+t.test('take: consistency, pw and sloppy → they apply to its read too', async t => {
+  const { hosts, store } = await rigOf(t)
+  const bucket = store.bucket('plain')
+  for (const host of hosts.hosts.keys()) {
+    hosts.plant(host, keyOfText('plain', host), recordOf(vnodeIdOf(50, 1), 1, { value: Buffer.from('1') }))
+    t.ok(await bucket.take(host, { consistency: 'all' }), `a value that only ${host} has`)
+  }
+  hosts.requests.length = 0
+  await bucket.take('k', { sloppy: false, pw: 2, w: 3, dw: 3 })
+  fits(t, hosts.requests, [{ kind: 'get', options: { sloppy: false, primaries: 2, replicas: undefined, durable: undefined } }])
 })
 
 t.test('take: the codec cannot read the value → the value stays', async t => {

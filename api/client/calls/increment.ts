@@ -13,6 +13,7 @@ import {
   writeQuorum
 } from '../operation-options.ts'
 import { type Stored, storedOf } from '../values/found.ts'
+import type { SessionMemory } from './session-memory.ts'
 
 export interface IncrementOptions extends Omit<WriteOptions, 'context' | 'ifMatch'> {
   /** The amount to add: a whole number, which may be negative. Default: 1. */
@@ -35,7 +36,12 @@ export interface Incremented extends Stored {
 const addOne = operationOf(1)
 
 /** It is never repeated after an indeterminate outcome, since it could count twice. @throws {StoreError} */
-export async function increment(ports: BucketPorts, key: Key, options: IncrementOptions | undefined): Promise<Incremented> {
+export async function increment(
+  ports: BucketPorts,
+  key: Key,
+  options: IncrementOptions | undefined,
+  session: SessionMemory | undefined
+): Promise<Incremented> {
   const quorum = writeQuorum(options, optionNames.increment)
   const timeoutMs = timeoutOf(options?.timeoutMs, ports.timeoutMs)
   const traceparent = traceparentOf(options)
@@ -44,7 +50,13 @@ export async function increment(ports: BucketPorts, key: Key, options: Increment
   const ttlSeconds = ttlOf(options?.ttl, bucketOf(key))
   const put = { key, value, contentType: mutationType, context: undefined, mode: 'put', ifMatch: '', ttlSeconds } as const
   const send = () => ports.core.put(put, quorum, timeoutMs, traceparent)
-  const written = await ports.order.run(key, `shared count ${ttlSeconds}`, timeoutMs, send, ports.window, value.length)
+  const sendInSession = async () => {
+    const reply = await send()
+    session!.remember(key, reply.context)
+    return reply
+  }
+  const work = session === undefined ? send : sendInSession
+  const written = await ports.order.run(key, `shared count ${ttlSeconds}`, timeoutMs, work, ports.window, value.length)
   const { context, etag, consistency, answered, receipt } = storedOf(written)
   return {
     value: numberIn(written.value!),

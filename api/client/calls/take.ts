@@ -5,7 +5,7 @@ import type { WriteOptions } from '../operation-options.ts'
 import type { Found } from '../values/found.ts'
 import { byCoordinator, hasChanged, pauseMsOf, updateAttemptsDefault, type UpdatedKey } from './update.ts'
 
-/** The quorum options are those of the delete, which checks once more that the value is the one that was read. */
+/** The quorum options are those of the delete. `consistency`, `pw` and `sloppy` also apply to the read before it. */
 export type TakeOptions = Omit<WriteOptions, 'context' | 'ifMatch'>
 
 /** Access to the key for `take`. */
@@ -19,10 +19,11 @@ export interface TakenKey<T> extends Pick<UpdatedKey<T>, 'nowMs' | 'pause' | 'ra
  * Reads a value, and deletes it on condition that the key has not changed meanwhile. If it has, the call starts over. If the delete
  * is indeterminate, the call fails, because another caller may get the same value.
  */
-export async function take<T>(key: TakenKey<T>): Promise<Found<T> | undefined> {
+export async function take<T>(key: TakenKey<T>, { level, primaries, sloppy }: QuorumOptions): Promise<Found<T> | undefined> {
+  const asked = (level ?? primaries ?? sloppy) === undefined ? noOptions : { level, primaries, sloppy }
   for (let attempts = 1; ; attempts += 1) {
     const startedMs = key.nowMs()
-    const found = await key.read(attempts === 1 ? noOptions : byCoordinator).catch(asRefusal)
+    const found = await key.read(attempts === 1 ? asked : { ...asked, ...byCoordinator }).catch(asRefusal)
     if (found === undefined) return undefined
     try {
       await key.delete(found.etag)
