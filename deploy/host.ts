@@ -18,7 +18,16 @@ import type { HostSettings, SettingName } from './configuration/configuration-sc
 import { type HostLogger, logInto } from './configuration/host-logger.ts'
 import { logToErrors } from './configuration/log-output.ts'
 import { lockData } from './disk/data-lock.ts'
-import { claimForProgram, departureOf, foundsCluster, isAloneIn, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
+import {
+  claimForProgram,
+  departureOf,
+  foundingFile,
+  foundsCluster,
+  isAloneIn,
+  peersOf,
+  relocationOf,
+  unspokenOf
+} from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, dataThreadsOf, type Spelling } from './disk/host-room.ts'
 import { setAsideIfHealed } from './disk/set-aside.ts'
@@ -99,8 +108,13 @@ export async function runHost(
   }
 }
 
-const foundingText =
-  'this host has founded a new cluster, because it had no data and join is not set. To add it to an existing cluster instead, stop it, empty its data directory, and set join'
+function foundingText({ join }: HostSettings): string {
+  const [reason, step] =
+    join.length === 0
+      ? ['it had no data and join is not set', 'set join']
+      : [`its data directory had the file ${foundingFile}`, 'start it again']
+  return `this host has founded a new cluster, because ${reason}. To add it to an existing cluster instead, stop it, empty its data directory, and ${step}`
+}
 
 async function run(
   given: HostSettings,
@@ -164,7 +178,7 @@ async function run(
     const host = new RunningHost(settings, tls, log, lock, identity, launch, embedding)
     const founds = embedding === undefined && foundsCluster(settings)
     await host.start()
-    if (founds) log.info({ cluster: settings.cluster }, foundingText)
+    if (founds) log.info({ cluster: settings.cluster }, foundingText(settings))
     if (embedding !== undefined) saveSettings(settings, log)
     return host
   } catch (error) {

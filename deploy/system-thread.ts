@@ -23,7 +23,7 @@ import { runThread } from '../runtime/threads/worker-thread.ts'
 import { spareAddressSpace } from '../storage/table/address-space.ts'
 import { storageFault } from '../storage/storage-fault.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
-import { runPortIn } from './disk/cluster-file.ts'
+import { foundsCluster, runPortIn } from './disk/cluster-file.ts'
 import { FileWriter } from './disk/file-writer.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { usersChanged } from './security/host-users.ts'
@@ -200,7 +200,7 @@ function resourcesOf(
       placement: host.placement,
       ...(host.foundingHosts > 1 ? { foundingHosts: host.foundingHosts } : {})
     },
-    joins: host.join.length > 0 || host.gatewayJoin.length > 0,
+    joins: host.join.length + host.gatewayJoin.length > 0 && !foundsCluster(host),
     foundsDatacenter: host.join.length === 0,
     asksFirst: host.newcomers === 'wait',
     replaces: host.replaces === '' ? undefined : host.replaces,

@@ -50,7 +50,7 @@ export const steps = [
       'systemd',
       'carillon init cluster',
       [/,b\.example.*/, ' --zones rack-1 > /dev/null'],
-      [/a b c; do scp (.*) root@\S+:/, 'a; do cp $1 ']
+      [/a b c; do\s+scp (.*) root@\S+:/, 'a; do cp $1 ']
     )
   },
   {

@@ -7,6 +7,7 @@ import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import {
   adminTokenFile,
   type ClusterSetUp,
+  foundingPath,
   type HostFolder,
   type Ports,
   setUpCluster,
@@ -207,7 +208,9 @@ function opsPortOf(ports: Ports, given: number | undefined): number {
 function nextSteps(directory: string, { hosts, authority }: ClusterSetUp): string {
   const inShell = (name: string): string => `'${resolve(directory, name).replaceAll("'", "'\\''")}'`
   const founder =
-    hosts.length > 1 ? `\n     When all run, remove the # before join in the carillon.yaml of ${hosts[0]!.name}.` : ''
+    hosts.length > 1
+      ? `\n     ${hosts[0]!.name} founds the cluster because it has the file ${foundingPath}.\n     If you give it another data directory, move that file there.`
+      : ''
   return `
 The admin's token is in ${join(directory, adminTokenFile)}. Next:
 

@@ -128,7 +128,7 @@ export const hostSettingsSchema = Type.Object(
           'A member stays in its cluster. A single host that is configured to join another cluster exits with an error.'
         ),
         description:
-          'Addresses and route ports of hosts in the cluster to join. Only one of them has to be up. With `bus.servers`, use the word `bus` instead, and the host joins the cluster that it finds on those servers. If empty, this host starts a new cluster.'
+          'Addresses and route ports of hosts in the cluster to join. Only one of them has to be up. With `bus.servers`, use the word `bus` instead, and the host joins the cluster that it finds on those servers. If empty, or if the data directory has the file `founds-cluster`, a new host starts a new cluster.'
       }
     ),
     gatewayJoin: Type.Array(

@@ -151,9 +151,16 @@ export function ownersBeside(directory: string): Member[] {
   return members.filter(each => each.name !== name && !isGone(each.state) && ['up', 'leaving'].includes(each.standing))
 }
 
-/** Whether a start with these settings founds a new cluster: the directory knows of none, and there is none to join. */
+/**
+ * With this file in its data directory, a host founds a cluster although it has `join`. The file is deleted once the cluster is
+ * saved, and is lost with the disk, so the same settings never found a second cluster.
+ */
+export const foundingFile = 'founds-cluster'
+
+/** Whether a start with these settings founds a new cluster. It never does if the directory knows of one. */
 export function foundsCluster({ data, join: seeds, gatewayJoin }: Configuration['settings']): boolean {
-  return seeds.length + gatewayJoin.length === 0 && !existsSync(stateFile(data, 'cluster'))
+  const mayFound = gatewayJoin.length === 0 && (seeds.length === 0 || existsSync(join(data, foundingFile)))
+  return mayFound && !existsSync(stateFile(data, 'cluster'))
 }
 
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */

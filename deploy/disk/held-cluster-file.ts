@@ -1,3 +1,5 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import type { ClusterFile } from '../../actors/ring/system-resources.ts'
 import { shortageFault } from '../../model/descriptor-shortage.ts'
@@ -7,7 +9,7 @@ import type { HeldDirectory } from '../../storage/directory/held-directory.ts'
 import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { storageFault } from '../../storage/storage-fault.ts'
-import { clusterFileIn, clusterText, stateToRestate } from './cluster-file.ts'
+import { clusterFileIn, clusterText, foundingFile, stateToRestate } from './cluster-file.ts'
 import type { FileWriter } from './file-writer.ts'
 
 type Done = Parameters<ClusterFile['save']>[1]
@@ -53,6 +55,8 @@ export class HeldClusterFile implements ClusterFile {
       } catch (error) {
         return failureOf(() => this.#held.check()) === undefined ? done((error as Error).message) : this.#defer(state, done)
       }
+      // The cluster file takes precedence, so it does no harm if this fails.
+      if (this.#state === undefined) await rm(join(this.#directory, foundingFile), { force: true }).catch(() => {})
       this.#state = state
       this.#deferred = undefined
       done(undefined)

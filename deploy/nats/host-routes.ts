@@ -10,10 +10,10 @@ import { isGone } from '../../model/membership/membership.ts'
 import type { Log } from '../../runtime/log.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import { clusterFileIn, isAloneIn } from '../disk/cluster-file.ts'
+import { clusterFileIn, foundingFile, isAloneIn } from '../disk/cluster-file.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 
-type Place = Pick<HostSettings, 'name' | 'data' | 'dc' | 'join'>
+type Place = Pick<HostSettings, 'name' | 'data' | 'dc' | 'join' | 'foundingHosts'>
 
 /** Other members of the datacenter that the host remembers. */
 function membersOf({ name, data, dc }: Place): readonly RouteMember[] {
@@ -59,13 +59,21 @@ function serverNameAt(seed: string): Promise<string | undefined> {
 /** How long a new host waits to be let in before it examines the addresses in `join`. */
 const joinMsUsual = 5_000
 
-/** A nats-server retries a route for ever, without saying that the address is another kind of port. */
-async function warnOfWrongSeeds(settings: Place, tls: TlsMaterial | undefined, log: Log, signal: AbortSignal): Promise<void> {
+/**
+ * Logs why a new host is still alone. A nats-server retries a route for ever, without saying that the address is another kind of
+ * port. And if no host founds the cluster, all of them wait for each other.
+ */
+async function explainWaiting(settings: Place, tls: TlsMaterial | undefined, log: Log, signal: AbortSignal): Promise<void> {
   if (settings.join.length === 0) return
   await pause(systemClock, joinMsUsual, signal)
   if (signal.aborted || membersOf(settings).length > 0) return
   for (const wrong of await wrongPorts(settings.join, ['route', 'tls-first'], tls, signal))
     log.warn({ join: settings.join }, `this host cannot join, because ${wrong}: put the route.port of that host into join`)
+  if (!signal.aborted && settings.foundingHosts > 1 && clusterFileIn(settings.data).load() === undefined)
+    log.info(
+      { join: settings.join },
+      `this host is waiting for a member of its cluster. If the cluster is new, start its first host, either with the file ${foundingFile} in its data directory or without join`
+    )
 }
 
 /** Monitors the routes of a host's nats-server until it is closed. */
@@ -100,7 +108,7 @@ export class HostRoutes {
       onError: error => log.debug({ error: String(error) }, 'the routes of nats-server could not be read')
     })
     const routes = new HostRoutes(connection, watch)
-    warnOfWrongSeeds(settings, tls, log, routes.#closed.signal).catch(error =>
+    explainWaiting(settings, tls, log, routes.#closed.signal).catch(error =>
       log.debug({ error: String(error) }, 'the addresses in join could not be examined')
     )
     return routes

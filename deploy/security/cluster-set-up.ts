@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { hostPort } from '../../bus/nats/nats-tls.ts'
 import { defaultConfigurationPath } from '../configuration/configuration-file.ts'
+import { foundingFile } from '../disk/cluster-file.ts'
 import { issueCertificates, makeCertificates } from './certificates.ts'
 import { clientFile, createFolders, credentialFiles, type Files, settingsIn } from './host-folder.ts'
 import { foundingNames } from './known-hosts.ts'
@@ -46,6 +47,10 @@ export interface ClusterSetUp {
 export const adminTokenFile = 'admin.token'
 /** First line of each carillon.yaml. */
 export const startComment = '# Start the host in this folder: carillon host'
+
+/** Path of `foundingFile` in the first host's folder. */
+export const foundingPath = `data/${foundingFile}`
+const foundingNote = 'This file lets the host found a new cluster at its first start. The host then deletes it.\n'
 
 /** 256 bits. */
 const secretBytes = 32
@@ -92,7 +97,7 @@ async function fillDirectory({ directory, cluster, hosts, zones, days, ports, op
   const folders = hosts.map((address, index) => ({ address, name: names[index]!, folder: join(directory, names[index]!) }))
   const contents = folders.map(({ address, name, folder }, index): [string, Files] => {
     const others = hosts.filter(each => each !== address).map(each => hostPort(each, route))
-    const text = settingsText({ cluster, name, address, zone: zones?.[index], ports, opsPort, others, isFirst: index === 0 })
+    const text = settingsText({ cluster, name, address, zone: zones?.[index], ports, opsPort, others })
     settingsIn(folder, text)
     const files = {
       [credentialFiles.tlsCert]: certificates[index]!.cert,
@@ -101,6 +106,7 @@ async function fillDirectory({ directory, cluster, hosts, zones, days, ports, op
       [credentialFiles.tokenFile]: `${token}\n`,
       [credentialFiles.clusterSecretFile]: `${clusterSecret}\n`,
       [clientFile]: client,
+      ...(index === 0 && others.length > 0 && { [foundingPath]: foundingNote }),
       [defaultConfigurationPath]: text
     }
     return [folder, files]
@@ -132,16 +138,14 @@ interface HostSettingsText {
   readonly name: string
   readonly address: string
   readonly others: readonly string[]
-  readonly isFirst: boolean
   readonly zone: string | undefined
   readonly ports: Ports
   readonly opsPort: number
 }
 
-function settingsText({ cluster, name, address, zone, ports, opsPort, others, isFirst }: HostSettingsText): string {
+function settingsText({ cluster, name, address, zone, ports, opsPort, others }: HostSettingsText): string {
   const { http, ...otherPorts } = ports
-  const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
-  const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
+  const joins = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
   const place = [
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
     ...Object.entries(otherPorts).map(([door, port]) => `${door}: { port: ${port} }\n`)

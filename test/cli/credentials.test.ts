@@ -199,7 +199,11 @@ t.test(
     const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
     fits(t, a, { ...ports, zone: '1' })
     fits(t, b, { ...ports, zone: 'r2' })
-    t.same([a!.join, b!.join], [[], ['a.example:8300']])
+    t.same([a!.join, b!.join], [['b.example:8300'], ['a.example:8300']])
+    t.same(
+      ['a', 'b'].map(name => existsSync(join(folder, name, 'data', 'founds-cluster'))),
+      [true, false]
+    )
     for (const name of ['client.env', 'b/client.env'])
       t.equal(text(name), 'CARILLON_SERVERS=tls://a.example:8100,tls://b.example:8100\nCARILLON_CLUSTER=shop\n')
     t.equal(await run(new TestTerminal(), ...init), 1, 'a second run changes nothing')

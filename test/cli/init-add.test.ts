@@ -94,7 +94,7 @@ t.test('init --add: two hosts → private folders with the cluster’s settings 
     { ...shared, name: 'host-1', bind: '10.0.0.5', advertise: '10.0.0.5', zone: '2', join: seeds }
   ])
   const files = readdirSync(at('d')).sort()
-  t.same(files, readdirSync(at('a')).sort())
+  t.same(files, readdirSync(at('b')).sort())
   const unit = readFileSync(new URL('../../../deploy/systemd/carillon.service', import.meta.url), 'utf8')
   for (const [, name] of unit.matchAll(/\/etc\/carillon\/([\w.-]+)/g)) t.ok(files.includes(name!), `the unit finds ${name}`)
   for (const name of ['.', ...files]) t.equal(statSync(join(at('d'), name)).mode & 0o077, 0, `${name} is private`)

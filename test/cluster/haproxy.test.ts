@@ -57,7 +57,6 @@ t.test(
     for (const at of hosts.keys()) start(at)
     await allReady()
     const founder = (name: string): string => join(hosts[0]!.folder, name)
-    writeFileSync(founder('carillon.yaml'), readFileSync(founder('carillon.yaml'), 'utf8').replace('# join:', 'join:'))
 
     const proxyPort = base + 5
     writeFileSync(

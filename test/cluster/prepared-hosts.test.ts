@@ -1,11 +1,12 @@
 // test: slow, seconds 400
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath, endProcess } from '../../deploy/host-process.ts'
+import { foundingPath } from '../../deploy/security/cluster-set-up.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { unless } from '../abilities.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
@@ -15,7 +16,7 @@ const patientMs = 150_000
 const keys = 40
 
 t.test(
-  'a secured cluster in three zones grows, and its dead founder is replaced, from folders of init --add → no file is edited, no write lost',
+  'a secured cluster in three zones grows, and its founder is refilled and then replaced, from folders of init → no file is edited, no write lost',
   { skip: unless('openssl') },
   async t => {
     const directory = join(temporaryDirectory(t), 'cluster')
@@ -51,6 +52,13 @@ t.test(
         throw new Error(`expected ${wanted}, but the hosts are ${last}\n${Object.values(logs).join('\n')}`)
       })
     }
+    const logged = (name: string, text: string) =>
+      until(`${name} logs ${text}`, () => logs[name]?.includes(text) === true, patientMs)
+    // The founder is restarted while it is still alone, and so without the file that let it found the cluster.
+    start('host-1')
+    await until('the founding file is deleted', () => !existsSync(join(directory, 'host-1', foundingPath)), patientMs)
+    await logged('host-1', 'has founded a new cluster')
+    await endProcess(children.get('host-1'))
     for (const name of ['host-1', 'host-2', 'host-3']) start(name)
     await becomes('host-1 r1 up, host-2 r2 up, host-3 r3 up')
 
@@ -83,6 +91,17 @@ t.test(
       )
     }
 
+    // The founder loses its disk, and starts while no other host runs.
+    await carillon('wait', ...asAdmin)
+    await Promise.all([...children.values()].map(child => endProcess(child)))
+    rmSync(join(directory, 'host-1', 'data'), { recursive: true })
+    logs['host-1'] = ''
+    start('host-1')
+    await logged('host-1', 'is waiting for a member of its cluster')
+    for (const name of ['host-2', 'host-3']) start(name)
+    await becomes('host-1 r1 up, host-2 r2 up, host-3 r3 up')
+    await servesAll('127.0.0.2')
+
     const grown = await carillon('init', directory, '--add', '127.0.0.5', '--zones', 'r2')
     t.notMatch(grown.stderr, /warning/)
     start('host-4')
@@ -99,7 +118,7 @@ t.test(
     await servesAll('127.0.0.2')
     t.same(
       Object.keys(logs).filter(name => logs[name]!.includes('has founded a new cluster')),
-      ['host-1']
+      []
     )
   }
 )
