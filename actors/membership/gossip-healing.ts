@@ -209,5 +209,8 @@ export function healingStatusOf(
   if (verdict.stands === 'under way')
     return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }
   const stands = postponedMs > 0 ? 'postponed' : 'waiting'
-  return { stands, host, postponedMs, leftMs: Math.ceil(verdict.leftMs), text: `${host} is down, and will be ${fate}` }
+  // A successor usually begins by itself, long before healing would.
+  const succession = change.kind === 'replace' ? state.members.get(change.uid)?.healing?.succession : undefined
+  const bound = succession?.of === host && succession.stage === 'waiting' ? ' at the latest' : ''
+  return { stands, host, postponedMs, leftMs: Math.ceil(verdict.leftMs), text: `${host} is down, and will be ${fate}${bound}` }
 }

@@ -303,7 +303,10 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
     if (moving?.subject.uid !== own.subject.uid) return waitsOfTurn(state)
     // Once all have their data, only their promises are missing.
     const late = copying(own, members).length > 0 ? copying(own, members) : unready(own, members)
-    const awaited = new Set([...late, ...missedIn(members).filter(member => member === own.by)])
+    // If a newcomer leads alone, the others report nothing before it has promised. They are named only if they are in trouble.
+    const isAhead = own.subject.standing === 'joining' && moving.companions === undefined && late.includes(own.subject)
+    const named = late.filter(each => !isAhead || each === own.subject || isDoubted(each.state) || lacksRoom(each))
+    const awaited = new Set([...named, ...missedIn(members).filter(member => member === own.by)])
     return [...awaited].map(each => waitFor(state, each, lackOfData(each)))
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
@@ -320,9 +323,13 @@ export function obstaclesTo(state: GossipState, subject: Member): readonly strin
   return missed.map(member => waitFor(state, member, ''))
 }
 
-function lackOfData(member: Member): string {
+function lacksRoom(member: Member): boolean {
   const disk = diskOf(member)
-  if (disk === undefined || levelOf(disk) !== 'exhausted') return 'does not have its new data yet'
+  return disk !== undefined && levelOf(disk) === 'exhausted'
+}
+
+function lackOfData(member: Member): string {
+  if (!lacksRoom(member)) return 'does not have its new data yet'
   return 'has no room for its new data (enlarge its disk, delete keys, or abort the change)'
 }
 

@@ -300,6 +300,7 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
     ...(member.succession && standing === 'joining' && { succession: member.succession }),
     ...(size && { disk: { dataBytes, ...size } }),
     ...(member.isStopping === true && { isStopping: true }),
+    ...(member.plan !== undefined && member.state === 'down' && { locksPlan: true }),
     ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})
   }
 }

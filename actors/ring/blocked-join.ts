@@ -18,9 +18,12 @@ export function blockedJoinText({ hosts, pace }: Pick<RingView, 'hosts' | 'pace'
   const heir = hosts.find(
     ({ state, succession }) => state === 'joining' && succession?.of === first.name && succession.stage !== 'refused'
   )
-  if (dead.length === 1 && heir !== undefined) return `${blocked}: it continues once ${heir.name} has taken that place`
+  const sequel =
+    first.locksPlan === true && pace !== undefined ? `${first.name} keeps the plan, so stage it again` : 'it continues'
+  if (dead.length === 1 && heir !== undefined) return `${blocked}: ${sequel} once ${heir.name} has taken that place`
   const isFree = !hosts.some(({ successor }) => successor === uid)
-  if (dead.length > 1 || first.standing !== 'up' || first.zone !== zone || !isFree) return `${blocked}: run carillon doctor`
+  if (dead.length > 1 || first.standing !== 'up' || first.zone !== zone || !isFree || first.locksPlan === true)
+    return `${blocked}: run carillon doctor`
   // A plan in progress waits for the dead host too, and takes no further change.
   const command = `${pace === undefined ? '' : 'carillon abort && '}carillon replace ${first.name} ${name} --commit`
   return `${blocked}. If ${first.name} is gone for good, let ${name} take its place: ${command}`

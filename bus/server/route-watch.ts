@@ -113,6 +113,11 @@ export class RouteWatch {
     })
   }
 
+  /** Whether this server has a route to any other, be it a member or not. */
+  async hasRoute(): Promise<boolean> {
+    return (await this.#routed()).size > 0
+  }
+
   /** Names of the servers to which this one currently has a route, and how long they have had it. */
   async #routed(): Promise<ReadonlyMap<string, number>> {
     const { connection } = this.#options

@@ -18,17 +18,25 @@ import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { type HostCertificate, natsDirectoryOf } from '../security/host-certificate.ts'
 import { routeSecretsOf, withCertificates } from '../security/host-secrets.ts'
 import { gatewayOf } from './host-gateway.ts'
-import { routesOf } from './host-routes.ts'
+import { knowsMembers, routesOf } from './host-routes.ts'
 
 const characterMax = 400
 const harmless = [
   // Gossip already reports an unreachable host, and it is normal while all hosts start together.
   /^Error (?:trying to connect|connecting) to .*connection refused$/,
   // This is how threads and clients find out whether this server answers.
-  /TLS handshake error: EOF$/,
+  /TLS handshake error: (?:EOF|read tcp .*connection reset by peer)$/,
+  // If two servers connect to each other at once, they close one of the routes. Gossip reports a host that is really gone.
+  /^\S+ - rid:\d+ - .*Error flushing: .*(?:broken pipe|connection reset by peer)$/,
   // A server of 2.9 has only one route to each other server, and a newer one then uses that for all accounts.
   /^\S+ - rid:\d+ - .*Not possible to have a dedicated route for account/
 ]
+
+/**
+ * A machine that is off or gone. This tells a new host why it cannot join. A member learns of missing hosts from gossip, and would
+ * otherwise warn for ever of a replaced host that is still in its `join`.
+ */
+const unreachable = /^Error trying to connect to route.*(?:i\/o timeout|no route to host|no such host)$/
 
 /** No permission matches a subject with an empty part, so nats-server reports a permissions violation to the client. */
 const emptyPart = /Publish Violation .*Subject "[^"]*\.kv\.[^"]*(?:\.\.[^"]*|\.)"/
@@ -75,7 +83,8 @@ export function natsComplaints(
   log: Log,
   metrics: Metrics,
   audit: Audit = noAudit,
-  clock: Clock = systemClock
+  clock: Clock = systemClock,
+  hasJoined: () => boolean = () => false
 ): (line: string) => void {
   const count = metrics.counter('nats_errors_total', 'Errors that the host’s own nats-server logged')
   let namesakeUntilMs = Number.NEGATIVE_INFINITY
@@ -87,7 +96,8 @@ export function natsComplaints(
     const said = withoutCredentials(text).slice(0, characterMax)
     const isExplained = clock.now() < namesakeUntilMs && (namesake.test(text) || brokenRoute.test(text))
     if (isExplained || namesake.test(text)) namesakeUntilMs = clock.now() + namesakeMs
-    log[isExplained || harmless.some(each => each.test(text)) ? 'debug' : 'warn']({ said }, adviceOn(text))
+    const isHarmless = harmless.some(each => each.test(text)) || (unreachable.test(text) && hasJoined())
+    log[isExplained || isHarmless ? 'debug' : 'warn']({ said }, adviceOn(text))
   }
 }
 
@@ -181,6 +191,7 @@ export async function startHostNats({
   const window = restartWindow(restartsMax, restartsPeriodMs)
   const busLog = logOf(log, 'bus')
   let hasStarted = false
+  let hasJoined = false
   const binary = await findNatsServer(natsServer === '' ? process.env['CARILLON_NATS_SERVER'] : natsServer, process.env['PATH'])
   // Without credentials, any local user may change everything anyway.
   if (token !== '' && isStoppable(binary))
@@ -207,7 +218,7 @@ export async function startHostNats({
     gateway: gatewayOf(settings),
     servesOwnClients: true,
     ...(token === '' ? {} : { application: { user: 'app', password: token }, users: withCertificates(settings, users) }),
-    onLog: natsComplaints(busLog, metrics, audit.trail),
+    onLog: natsComplaints(busLog, metrics, audit.trail, systemClock, () => (hasJoined ||= knowsMembers(settings))),
     onExit: exit => {
       const { code, signal, lines } = exit
       // An error during the first start is reported by `start` instead.

@@ -21,6 +21,15 @@ function membersOf({ name, data, dc }: Place): readonly RouteMember[] {
   return known.filter(member => member.name !== name && member.dc === dc && member.route !== '' && !isGone(member.state))
 }
 
+/** Whether the host has met other members of its datacenter; false if its cluster file cannot be read at the moment. */
+export function knowsMembers(settings: Place): boolean {
+  try {
+    return membersOf(settings).length > 0
+  } catch {
+    return false
+  }
+}
+
 /** Routes with which a host's nats-server starts. */
 export function routesOf(settings: Place): readonly string[] {
   return [...new Set([...settings.join, ...membersOf(settings).map(member => member.route)])]
@@ -63,11 +72,19 @@ const joinMsUsual = 5_000
  * Logs why a new host is still alone. A nats-server retries a route for ever, without saying that the address is another kind of
  * port. And if no host founds the cluster, all of them wait for each other.
  */
-async function explainWaiting(settings: Place, tls: TlsMaterial | undefined, log: Log, signal: AbortSignal): Promise<void> {
+async function explainWaiting(
+  settings: Place,
+  watch: RouteWatch,
+  tls: TlsMaterial | undefined,
+  log: Log,
+  signal: AbortSignal
+): Promise<void> {
   if (settings.join.length === 0) return
   await pause(systemClock, joinMsUsual, signal)
   if (signal.aborted || membersOf(settings).length > 0) return
-  for (const wrong of await wrongPorts(settings.join, ['route', 'tls-first'], tls, signal))
+  // An examination makes the other hosts warn of failed handshakes. A route shows that it is not needed, and that the start is slow.
+  const doubtful = (await watch.hasRoute()) ? [] : settings.join
+  for (const wrong of await wrongPorts(doubtful, ['route', 'tls-first'], tls, signal))
     log.warn({ join: settings.join }, `this host cannot join, because ${wrong}: put the route.port of that host into join`)
   if (!signal.aborted && settings.foundingHosts > 1 && clusterFileIn(settings.data).load() === undefined)
     log.info(
@@ -108,7 +125,7 @@ export class HostRoutes {
       onError: error => log.debug({ error: String(error) }, 'the routes of nats-server could not be read')
     })
     const routes = new HostRoutes(connection, watch)
-    explainWaiting(settings, tls, log, routes.#closed.signal).catch(error =>
+    explainWaiting(settings, watch, tls, log, routes.#closed.signal).catch(error =>
       log.debug({ error: String(error) }, 'the addresses in join could not be examined')
     )
     return routes

@@ -205,7 +205,7 @@ function checkSuccession({ name, dc }: KnownHost, folders: readonly StoredFolder
   const successor = successorOf(name, folders)
   if (successor !== undefined)
     throw new Error(
-      `${successor.path} is already the successor of ${name}: start that host, or delete its folder if it will not run`
+      `${successor.path} is already the successor of ${name}: start that host if it is not running yet, or delete its folder if it never will`
     )
   if (dc !== undefined && dc !== template.settings.dc)
     throw new Error(

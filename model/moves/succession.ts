@@ -120,7 +120,9 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (!facts.canHeal) return `a member runs a release that does not support this. Run ${replaceCommand(facts)}`
   if (mayHaveWatched(subject, facts))
     return `${self.name} has lost its data directory, and cannot tell whether ${name} has been running since its first start. If that is the right host, run ${replaceCommand(facts)}`
-  if (!hasWaited) return `${name} has to stay down for a minute. To begin at once, run ${replaceCommand(facts)}`
+  // The command is refused while there is another plan.
+  const shortcut = planIn(members) === undefined ? `. To begin at once, run ${replaceCommand(facts)}` : ''
+  if (!hasWaited) return `${name} has to stay down for a minute${shortcut}`
   if (members.some(each => each.name === name && each !== subject && !isGone(each.state)))
     return `${name} went down again while it was restoring a lost disk. Run ${replaceCommand(facts)}`
   if (members.some(each => each.name === self.name && each !== self && !isGone(each.state)))

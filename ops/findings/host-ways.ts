@@ -79,7 +79,10 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
     const others = changes.length > 1 ? ', and the other staged changes' : ''
     return [way(`carry out its staged replacement by ${staged.host}${others}${once}`, 'carillon commit --wait')]
   }
-  const ready = absent.length > 1 ? undefined : newcomersIn(cluster, host.dc).find(each => each.zone === host.zone)
+  // While the host that keeps a plan is down, nothing can be staged or aborted. A successor needs neither.
+  const isPlanLocked = cluster.plan?.keeper === host.name
+  const ready =
+    absent.length > 1 || isPlanLocked ? undefined : newcomersIn(cluster, host.dc).find(each => each.zone === host.zone)
   const successor = ready?.name ?? newName ?? freeName(cluster, host.name, absent.indexOf(host.name))
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   // The plan's successor is gone too, so the plan cannot be completed.
@@ -97,7 +100,14 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   if (absent.length > 1 || !isNamed)
     return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
   const release = (cluster.wire ?? 0) < wireOfSuccessors ? '. Give it the newest release in the cluster, and follow its log' : ''
-  return [way(`${text}. It takes over by itself after a minute${release}${staged === undefined ? '' : caveat}`, ...abort, start)]
+  const restage = isPlanLocked ? `. The plan that ${name} keeps ends with it, so stage its changes again afterwards` : ''
+  return [
+    way(
+      `${text}. It takes over by itself after a minute${release}${restage}${staged === undefined ? '' : caveat}`,
+      ...abort,
+      start
+    )
+  ]
 }
 
 /** Whether the operator has a release with the setting `replaces`. Such a successor also works beside older hosts. */

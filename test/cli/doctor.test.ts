@@ -455,6 +455,17 @@ t.test('doctor: the successor in a staged plan is suspect, or down → commit; o
   t.equal(commandsWith('down')[0], 'carillon abort')
 })
 
+t.test('doctor: the dead host keeps the plan of a join → a successor, since the plan cannot be aborted', async t => {
+  const commandsWith = (keeper: string) => {
+    const facts = clusterWith({ hosts: { b: { state: 'down' }, d: { state: 'joining', partitions: 0 } } })
+    const changes = [{ change: 'join', host: 'd', stands: 'moving' }] as const
+    const plan = { id: 1, keeper, by: 'operator', state: 'under way', throttle: 0, changes, waits_for: [] } as const
+    return findingIn({ ...facts, about: { ...facts.about, plan } }, 'host_away')!.ways![1]!.commands
+  }
+  t.same(commandsWith('a'), ['carillon replace b d', 'carillon commit --wait'])
+  fits(t, commandsWith('b'), [/--replaces b$/])
+})
+
 function reportWith(changes: Changes) {
   const cluster = clusterWith({ owners: [['a', 'b', 'c']], bucket: { n: 3, r: 0, w: 3 }, ...changes })
   const findings = findingsOf({ nowMs, cluster, silent: [], local: undefined })

@@ -22,9 +22,13 @@ t.test(
     handle(
       '[17] [ERR] 127.0.0.1:7622 - rid:9 - Not possible to have a dedicated route for account "SYSTEM" between those servers'
     )
+    handle('[17] [ERR] 10.0.0.4:7620 - rid:105 - Error flushing: write tcp 10.0.0.2:51216->10.0.0.4:7620: write: broken pipe')
+    handle(
+      '[17] [ERR] 10.0.0.9:4 - cid:49 - TLS handshake error: read tcp 10.0.0.4:7420->10.0.0.9:4: read: connection reset by peer'
+    )
     t.same(
       logged.map(each => each.slice(0, 5).trim()),
-      ['debug', 'debug', 'warn', 'debug', 'debug']
+      ['debug', 'debug', 'warn', 'debug', 'debug', 'debug', 'debug']
     )
   }
 )
@@ -82,6 +86,17 @@ t.test(
     t.equal(logged[4], 'nats-server complains')
   }
 )
+
+t.test('nats-server log: a machine in join is gone → a warning only until the host has joined', async t => {
+  const levels: string[] = []
+  const log: Log = { ...silentLog, debug: () => void levels.push('debug'), warn: () => void levels.push('warn') }
+  for (const hasJoined of [false, true]) {
+    const handle = natsComplaints(log, new MetricRegistry(), noAudit, new VirtualClock(), () => hasJoined)
+    for (const why of ['i/o timeout', 'connect: no route to host', 'connect: permission denied'])
+      handle(`[17] [ERR] Error trying to connect to route (attempt 3): dial tcp 10.0.0.3:7620: ${why}`)
+  }
+  t.same(levels, ['warn', 'warn', 'warn', 'debug', 'debug', 'warn'])
+})
 
 t.test(
   'nats-server log: refused credentials and certificates → in the audit, with door and address; health checks → not',

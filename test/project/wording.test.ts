@@ -19,6 +19,7 @@ const excused: Readonly<Record<string, string>> = {
   'console/model/code-parts.ts': 'it only chooses the font for parts of a sentence',
   'console/model/log-words.ts': 'it only puts the name of a host in place of "a host"',
   'deploy/nats/host-nats.ts': 'the log of nats-server',
+  'deploy/security/host-addition.ts': 'it only drops comments that carillon init has written into a file',
   'runtime/descriptors.ts': 'a file of the kernel',
   'storage/storage-fault.ts': 'errors of LMDB',
   'storage/table/address-space.ts': 'a file of the kernel'

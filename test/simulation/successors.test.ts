@@ -422,6 +422,23 @@ for (const [what, begin] of Object.entries(joins))
       rig.expectService(t, ['h1', 'h3', 'h4', 'h5'])
     })
 
+t.test(
+  'successor: the dead host keeps the plan of a join → no advice that is refused, and the newcomer is a spare again',
+  async t => {
+    const rig = new Rig(15, 3)
+    rig.plan('h2', { what: 'stage', change: { kind: 'join', host: rig.newcomer() } })
+    rig.plan('h2', { what: 'throttle', bytesPerSecond: 1_024 })
+    rig.plan('h2', { what: 'commit' })
+    rig.until(() => rig.members('h2').some(({ planned }) => planned !== undefined))
+    t.equal(rig.plan('h2', { what: 'tell' }), 'h4 does not have its new data yet')
+    rig.lose('h2')
+    rig.launch('h2')
+    t.equal(rig.notice('h5'), 'is waiting to replace h2: h2 has to stay down for a minute')
+    rig.until(() => rig.row('h5')?.standing === 'up' && rig.row('h4')?.isWaiting === true)
+    t.equal(planIn(rig.members('h1')), undefined)
+  }
+)
+
 for (const isMixed of [false, true])
   t.test(
     `plan: replaces a dead host that blocks a join → goes ${isMixed ? 'second beside a host of 0.9.0' : 'first'}`,
