@@ -53,6 +53,7 @@ interface Point {
 }
 
 const pointsMaxDefault = 1_000_000
+const never = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY] as const
 
 /**
  * Checks whether the operations can be put in a sequence that explains the result that each client got. Each operation must take
@@ -98,12 +99,14 @@ function hasCounts(operations: readonly KeyOperation[]): boolean {
 
 /**
  * An expiry after the last answer would only keep operations from being interchangeable. It explains nothing, unless it keeps a count
- * from setting an earlier one.
+ * from setting an earlier one. Any late expiry does that, so with counts they all become the same.
  */
 function withoutLateExpiries(operations: readonly KeyOperation[]): readonly KeyOperation[] {
-  if (hasCounts(operations)) return operations
+  const late = hasCounts(operations) ? { expires: never } : {}
   const lastMs = operations.reduce((last, { returnedMs }) => (Number.isFinite(returnedMs) ? Math.max(last, returnedMs) : last), 0)
-  return operations.map(({ expires, ...rest }) => (expires === undefined || expires[0] > lastMs ? rest : { ...rest, expires }))
+  return operations.map(({ expires, ...rest }) =>
+    expires === undefined ? rest : { ...rest, ...(expires[0] > lastMs ? late : { expires }) }
+  )
 }
 
 /**

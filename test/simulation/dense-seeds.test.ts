@@ -61,6 +61,10 @@ t.test('I34: a clear finds a delete that is not flushed, and the power fails →
   t.strictSame(runDenseSeed({ seed: 9_301_375, kind: 'mergeable' }).violations, [])
 })
 
+t.test('dense: many touches of unknown outcome on a key with counts → the check of its history ends', async t => {
+  t.strictSame(runDenseSeed({ seed: 4_101_490, kind: 'consistent-counts' }).violations, [])
+})
+
 t.test('I32: the owner that erases has missed a touch → it finds the renewal at another, and keeps the value', async t => {
   const { violations, branches } = runDenseSeed({ seed: 19, kind: 'plain' })
   t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])
