@@ -6,7 +6,7 @@ import type { Report } from './report.ts'
 
 const timeoutMs = 2_000
 const finalReadMs = 30_000
-/** Few enough that calls meet on a key, and enough that most hosts own one. */
+/** Higher: fewer concurrent calls on a key. Lower: fewer hosts are the first owner of a key. */
 const counterKeys = 6
 const tokenKeys = 3
 /** Increments that a client sends together, so that they share a vote. */

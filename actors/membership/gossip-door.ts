@@ -58,7 +58,7 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
 /** Logs why this host waits. It can tell that only once it knows the members. */
 function explainWaiting(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
-  // One that lacks room has said so, and so does a successor.
+  // A host without enough free space has already logged its reason, and a successor logs its own.
   if (self.isWaiting !== true || self.healing?.disk?.hold !== undefined || state.successor.succession !== undefined) return
   const misplacement = doubtfulZoneOf(self, state.members.members)
   if (!isFirst(state, `waiting ${misplacement?.kind}`)) return

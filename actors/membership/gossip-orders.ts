@@ -273,7 +273,7 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined
   if (acceptsLoss || (few === undefined && loss === undefined)) return undefined
   const reasons = [few === undefined ? [] : `${few.detail} (start it with --replaces ${name})`, loss ?? []]
-  const detail = `${reasons.flat().join('. ')}. To go on without it anyway, make sure that it stays off, and run carillon remove ${name} --accept-loss`
+  const detail = `${reasons.flat().join('. ')}. To continue without it anyway, make sure that it stays off, and run carillon remove ${name} --accept-loss`
   return few === undefined ? fault('bad_request', detail) : { ...few, detail }
 }
 

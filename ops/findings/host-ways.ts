@@ -133,7 +133,7 @@ function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }
   const zoneCost = zoneCostOf(cluster, [host.name], zone === host.zone ? undefined : 'its zone')
   const ofZones = (start: string): string => (zoneCost === undefined ? '' : `. ${start} ${zoneCost}`)
   if (cost !== undefined) {
-    const text = `make sure that it stays off, and go on without it, which ${cost}${ofZones('It also')}`
+    const text = `make sure that it stays off, and continue without it, which ${cost}${ofZones('It also')}`
     return [way(text, `carillon remove ${name} --accept-loss${wait}`)]
   }
   if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]

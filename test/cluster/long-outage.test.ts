@@ -99,7 +99,7 @@ async function follow(t: Test, { run, machineOf, isIn }: SmallCluster, commands:
 
 const waysOut: Readonly<Record<string, (t: Test, cluster: SmallCluster, printed: string) => Promise<void>>> = {
   'it is replaced': (t, cluster, printed) => follow(t, cluster, commandsIn(printed, /replace it with a new host/)),
-  'it is removed': (t, cluster, printed) => follow(t, cluster, commandsIn(printed, /go on without it/)),
+  'it is removed': (t, cluster, printed) => follow(t, cluster, commandsIn(printed, /continue without it/)),
   'it is started again': async (_, { start }) => void start(3)
 }
 
