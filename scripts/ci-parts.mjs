@@ -16,7 +16,7 @@ const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAp
 
 const isIn = ({ name }, folder) => name.startsWith(`test/${folder}/`)
 const isSoak = ({ tier }) => tier === 'soak'
-const isUpgrade = ({ name }) => /^test\/cluster\/(?:mixed|older)-/.test(name)
+const isUpgrade = ({ name }) => /^test\/cluster\/upgrades\/(?:mixed|older)-/.test(name)
 
 /** What each change has to pass, in the order in which it runs. */
 const gate = {
@@ -71,12 +71,13 @@ const release = {
     about: "the README's examples, the bus, a company's own NATS and the flushing NATS KV again, on a current nats-server",
     ...onCurrentNats,
     tests: file =>
-      isIn(file, 'bus') || /^test\/(?:cluster\/(?:readme|own-nats|own-nats-tls)|bench\/peers\/flushed-kv)\.test/.test(file.name)
+      isIn(file, 'bus') ||
+      /^test\/(?:cluster\/\w+\/(?:readme|own-nats|own-nats-tls)|bench\/peers\/flushed-kv)\.test/.test(file.name)
   },
   'nats-outages': {
     about: "outages of a company's own NATS again, on a current nats-server",
     ...onCurrentNats,
-    tests: file => file.name === 'test/cluster/own-nats-outages.test.ts'
+    tests: file => file.name === 'test/cluster/security/own-nats-outages.test.ts'
   },
   freezes: {
     about: 'like late-writes, with 30 freezes of up to 20 s, and 8 cuts',

@@ -45,7 +45,7 @@ export const layers = {
   deploy: ['simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   cli: ['deploy/', 'simulation/', 'bench/peers/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   'bench/peers': ['deploy/', 'ops/', 'api/', 'runtime/', 'bus/', 'model/'],
-  'bench/request-cost/builds.ts': ['bench/', 'deploy/', 'test/cluster/earlier-build.ts'],
+  'bench/request-cost/builds.ts': ['bench/', 'deploy/', 'test/cluster/upgrades/earlier-build.ts'],
   bench: ['deploy/', 'simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/']
 }
 

@@ -50,7 +50,7 @@ jobs:
           printf '#!/bin/sh\necho nats-server: v2.9.10\n' > "$RUNNER_TEMP/nats-server"
           chmod 755 "$RUNNER_TEMP/nats-server"
           PATH="$RUNNER_TEMP:$PATH" XDG_DATA_HOME="$RUNNER_TEMP" npm run setup
-      - run: npm test -- cluster/readme.test
+      - run: npm test -- examples/readme.test
         env:
           CARILLON_NATS_SERVER: ${{ runner.temp }}/carillon/bin/nats-server
 

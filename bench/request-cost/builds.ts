@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { carillonPath } from '../../deploy/host-process.ts'
-import { buildOf } from '../../test/cluster/earlier-build.ts'
+import { buildOf } from '../../test/cluster/upgrades/earlier-build.ts'
 import { say } from '../targets/setting.ts'
 import type { Plan } from './plan.ts'
 

@@ -17,7 +17,7 @@ interface Row {
 export interface CheckRow<Facts> extends Row {
   /** A function returns undefined if the facts are fine. */
   readonly severity: Finding['severity'] | ((facts: Facts) => Finding['severity'] | undefined)
-  /** A command in it touches only what the finding names, and test/cluster/remedies.test.ts has to run it. */
+  /** A command in it touches only what the finding names, and test/cluster/membership/remedies.test.ts has to run it. */
   readonly remedy: Remedy | ((facts: Facts) => Remedy)
   /** See `Finding.workaround`. */
   readonly workaround?: (facts: Facts) => string | undefined

@@ -11,11 +11,11 @@ import type { Fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { silentMetrics } from '../../runtime/metrics/metrics.ts'
-import { httpRig } from './http-rig.ts'
+import { httpRig } from './http/http-rig.ts'
 import { memoryDoors } from './memory-doors.ts'
 import { isAllowed, people, type Person } from './people.ts'
 import { clusterToken, gateFor } from './user-tokens.ts'
-import { limitsOf } from './client-allowance.ts'
+import { limitsOf } from './client/client-allowance.ts'
 
 /*
  * Every door × everything that it takes × role and grant × bucket. The lists come from the product, so a new route, request,

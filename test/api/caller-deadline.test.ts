@@ -1,6 +1,6 @@
 import t from 'tap'
-import { httpRig } from './http-rig.ts'
-import { natsRig } from './nats-rig.ts'
+import { httpRig } from './http/http-rig.ts'
+import { natsRig } from './nats/nats-rig.ts'
 
 /** Values of the header, each with the code of its refusal. */
 const deadlines = [

@@ -3,8 +3,8 @@ import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, type Message, refTo } from '../../bus/bus.ts'
 import { ownPorts } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
-import { natsRig } from './nats-rig.ts'
-import { header } from './raw-nats-client.ts'
+import { natsRig } from './nats/nats-rig.ts'
+import { header } from './nats/raw-nats-client.ts'
 
 const countsSubject = '$SRV.EVENTS.carillon'
 

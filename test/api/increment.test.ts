@@ -15,7 +15,7 @@ import { versionWithRange, wireOfCounts } from '../../model/wire-version.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { recordOf } from '../actors/records.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import { httpClusterRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http/http-rig.ts'
 import { type MemoryHosts, type MemoryHostsOptions, refusalOf } from './memory-hosts.ts'
 
 const kinds = ['plain', 'consistent']

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { fits } from '../patterns.ts'
-import { base64url, code, header, type RawMessage, type RawNatsClient } from './raw-nats-client.ts'
+import { base64url, code, header, type RawMessage, type RawNatsClient } from './nats/raw-nats-client.ts'
 
 /** Limit for an event or a write to become visible, on a busy machine. */
 const visibleMsMax = 10_000

@@ -10,9 +10,9 @@ import { covers } from '../../bus/subjects/subject-pattern.ts'
 import { userPermissions } from '../../bus/subjects/user-permissions.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { keyBytesOf, keyOfText, lockBucket } from '../../model/key.ts'
-import { ringOf } from './client-coordinators.ts'
-import { natsRig } from './nats-rig.ts'
-import { header } from './raw-nats-client.ts'
+import { ringOf } from './client/client-coordinators.ts'
+import { natsRig } from './nats/nats-rig.ts'
+import { header } from './nats/raw-nats-client.ts'
 
 const names = ['shop.a', 'shop.a.b', 'shop.two words', 'shop.größe', 'shop.*', 'shop.>', 'shop..', `shop.${'long.'.repeat(90)}`]
 const keyOf = (name: string) => keyOfText(lockBucket, name)

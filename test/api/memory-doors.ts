@@ -9,9 +9,9 @@ import type { EndpointRequests } from '../../bus/links/endpoint-account.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import type { User } from '../../model/access/user-table.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { natsSystem } from './nats-system.ts'
+import { natsSystem } from './nats/nats-system.ts'
 import { MemoryHosts } from './memory-hosts.ts'
-import { limitsOf } from './client-allowance.ts'
+import { limitsOf } from './client/client-allowance.ts'
 
 /** `denied`: the user may not publish to the subject. Otherwise the code of the error, also of one in a batch; '' if there is none. */
 export type Outcome = string

@@ -15,9 +15,9 @@ import { areOptions, readOptions, writeOptions } from '../../actors/coordinator/
 import { Reader, Writer } from '../../bus/codec.ts'
 import { clientOptions } from '../../cli/connection/store-cluster.ts'
 import { addQuorumOptions, type QuorumFlags, requestOptionsOf } from '../../cli/options.ts'
-import { storeRig } from './client-store-rig.ts'
-import { httpClusterRig } from './http-rig.ts'
-import { natsRig } from './nats-rig.ts'
+import { storeRig } from './client/client-store-rig.ts'
+import { httpClusterRig } from './http/http-rig.ts'
+import { natsRig } from './nats/nats-rig.ts'
 
 /** The values that differ from giving none. */
 function valuesOf(type: OptionType): readonly OptionValue[] {

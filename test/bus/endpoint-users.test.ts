@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Endpoint } from '../../bus/links/endpoint.ts'
-import { RawNatsClient } from '../api/raw-nats-client.ts'
+import { RawNatsClient } from '../api/nats/raw-nats-client.ts'
 
 t.test('endpoint: a user’s grants change → its connection stays, with the new rights; its token changes → closed', async t => {
   const endpoint = await Endpoint.open({ name: 'a', bindHost: '127.0.0.1', port: 0, onError: () => {} })

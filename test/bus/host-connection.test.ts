@@ -6,7 +6,7 @@ import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { HostConnection } from '../../bus/nats/host-connection.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
-import { type CompanyServer, companyServers } from '../cluster/company-nats.ts'
+import { type CompanyServer, companyServers } from '../cluster/security/company-nats.ts'
 import { contractCodec, envelopeTo, numberedMessage } from '../contract/bus-harness.ts'
 import { folderFor } from './nats-fixture.ts'
 

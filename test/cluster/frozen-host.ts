@@ -2,7 +2,7 @@ import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
 import { pauseLoad } from './cluster-rig.ts'
-import { freeze } from './plain-load.ts'
+import { freeze } from './doors/plain-load.ts'
 
 /** It takes two seconds on a quiet machine, as does a write to the frozen host. Detection by unanswered pings takes 15 s. */
 const boundMs = 9_000

@@ -7,7 +7,7 @@ import { connect } from '../../api/client/client.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, freeBasePort, hostsUpIn, startCluster } from './cluster-rig.ts'
-import { libraryOf, unlessInHistory } from './earlier-build.ts'
+import { libraryOf, unlessInHistory } from './upgrades/earlier-build.ts'
 import { heldHeader } from '../../api/nats/connection.ts'
 
 /** As the manual advises: a second longer than the hosts' timeout. */

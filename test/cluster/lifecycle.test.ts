@@ -5,12 +5,12 @@ import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { portProblem } from '../../deploy/machine/port-check.ts'
 import { devHosts } from '../../deploy/dev.ts'
-import { RawNatsClient } from '../api/raw-nats-client.ts'
+import { RawNatsClient } from '../api/nats/raw-nats-client.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
-import { ask } from './door-rig.ts'
+import { ask } from './doors/door-rig.ts'
 
 const offsets = [0, 350, 550, 750]
 

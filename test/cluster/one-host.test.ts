@@ -1,6 +1,6 @@
 import t from 'tap'
 import { startCluster } from './cluster-rig.ts'
-import { compactedHost } from './compacted-host.ts'
+import { compactedHost } from './storage/compacted-host.ts'
 import { operatedActors } from './operated-actors.ts'
 import { profiledHost } from './profiled-host.ts'
 import { recordedHost } from './recorded-host.ts'

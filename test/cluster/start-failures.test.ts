@@ -15,8 +15,8 @@ import { tool } from '../deploy/tool.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess, hostWords } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
-import { fillDisk, mounted } from './full-disk.ts'
-import { ask } from './door-rig.ts'
+import { fillDisk, mounted } from './storage/full-disk.ts'
+import { ask } from './doors/door-rig.ts'
 
 async function isReady(port: number): Promise<boolean> {
   return (await ask(port, 'GET', '/readyz').catch(() => undefined))?.status === 200

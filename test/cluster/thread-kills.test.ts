@@ -6,7 +6,7 @@ import { StoreError } from '../../api/requests/errors.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, inject, startCluster } from './cluster-rig.ts'
-import { allActors } from './door-shapes.ts'
+import { allActors } from './doors/door-shapes.ts'
 
 /** Set CARILLON_SOAK_SECONDS=60 to run for a minute. */
 const seconds = Number(process.env['CARILLON_SOAK_SECONDS'] ?? 10)

@@ -4,7 +4,7 @@ import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, freeBasePort, inject, startCluster } from './cluster-rig.ts'
-import { allActors } from './door-shapes.ts'
+import { allActors } from './doors/door-shapes.ts'
 
 interface Tree {
   readonly tree: ActorDescription

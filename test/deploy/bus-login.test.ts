@@ -7,7 +7,7 @@ import { checkedInbox, inboxSubject, prefixedThread, subjectScheme } from '../..
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { busLoginOf } from '../../deploy/nats/bus-login.ts'
 import { startHost } from '../../index.ts'
-import { Operator } from '../cluster/company-nats.ts'
+import { Operator } from '../cluster/security/company-nats.ts'
 import { fits } from '../patterns.ts'
 
 const operator = new Operator({})

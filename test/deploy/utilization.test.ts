@@ -2,7 +2,7 @@ import t from 'tap'
 import { dataActivity, observeUtilization, utilizationMetric } from '../../deploy/scale/utilization.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
-import { BusyClock } from '../simulation/busy-clock.ts'
+import { BusyClock } from '../simulation/load/busy-clock.ts'
 
 class IdlingClock extends BusyClock {
   spentMs = 0

@@ -35,7 +35,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'api/client/watches/watches.ts': trusted,
   'ops/buckets/bucket-operations.ts': 'HTTP requests reach it',
   'api/http/noted-acts.ts': 'HTTP requests reach it',
-  'api/nats/change-terms.ts': 'it reads one small JSON object, and test/cluster/door-changes.ts sends it others',
+  'api/nats/change-terms.ts': 'it reads one small JSON object, and test/cluster/doors/door-changes.ts sends it others',
   'api/nats/event-publisher.ts': 'it reads one small JSON object, and refuses all others',
   'bus/delivery/encoded-bus.ts': own,
   'bus/delivery/inbox.ts': 'the frames of hosts and clients go through it',

@@ -8,7 +8,7 @@ import type { Terminal } from '../../cli/terminal.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { dataThreadOf, type HostView } from '../../actors/ring/ring-view.ts'
-import { examplesOf } from '../cluster/document-examples.ts'
+import { examplesOf } from '../cluster/examples/document-examples.ts'
 import { read, root } from './checkout.ts'
 import { keyExamples } from './key-examples.ts'
 

@@ -49,7 +49,12 @@ t.test('gate: an invariant → is in the name of a test that each change runs', 
 
 t.test('gate: the programs and the data of the last release → are tried for each change', async t => {
   const inGate = filesOf(gate)
-  for (const name of ['cluster/mixed-versions', 'cluster/earlier-data', 'project/entry-points', 'project/package'])
+  for (const name of [
+    'cluster/upgrades/mixed-versions',
+    'cluster/upgrades/earlier-data',
+    'project/entry-points',
+    'project/package'
+  ])
     t.ok(inGate.includes(`test/${name}.test.ts`), name)
 })
 

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { examplesOf, ofThisBuild, run } from '../cluster/document-examples.ts'
-import { startJetStream } from '../cluster/started-program.ts'
+import { examplesOf, ofThisBuild, run } from '../cluster/examples/document-examples.ts'
+import { startJetStream } from '../cluster/embedded/started-program.ts'
 import { read } from './checkout.ts'
 
 const waitMs = 60_000

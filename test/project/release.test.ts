@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { wireRange } from '../../model/wire-version.ts'
-import { lastRelease } from '../cluster/earlier-build.ts'
+import { lastRelease } from '../cluster/upgrades/earlier-build.ts'
 import { read, root } from './checkout.ts'
 
 const { version } = JSON.parse(read('package.json')) as { version: string }
@@ -52,7 +52,8 @@ t.test('release: its section of the changelog → has only the usual headings, w
 })
 
 t.test('release: an earlier one in the table → named by its commit; tests upgrade from it, and open its data', async t => {
-  const sourceOf = (name: string): string => read(`test/cluster/${name}.test.ts`).replaceAll('lastRelease', `'${lastRelease}'`)
+  const sourceOf = (name: string): string =>
+    read(`test/cluster/upgrades/${name}.test.ts`).replaceAll('lastRelease', `'${lastRelease}'`)
   const upgrades = sourceOf('mixed-versions') + sourceOf('older-releases')
   const earlier = releases.slice(isReleased ? 1 : 0)
   t.ok(earlier.length > 5, `${earlier.length} releases`)

@@ -5,7 +5,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
-import { BusyClock } from '../simulation/busy-clock.ts'
+import { BusyClock } from '../simulation/load/busy-clock.ts'
 import { actor, type ProbeMessage, rig, root, tell } from './rig.ts'
 
 /** A thread whose work takes time, and whose timers are late while other threads take the CPU. */

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { CrashLoops } from '../../runtime/supervision/crash.ts'
-import { JobRig } from './operated-jobs-rig.ts'
+import { JobRig } from './jobs/operated-jobs-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const sideActors = {

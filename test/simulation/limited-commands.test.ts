@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import { JobRig } from './operated-jobs-rig.ts'
+import { JobRig } from './jobs/operated-jobs-rig.ts'
 
 const keys = Array.from({ length: 60 }, (_, at) => `k${100 + at}`)
 

@@ -11,7 +11,7 @@ import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { plainPut } from '../../simulation/clients/plain-put.ts'
 import { SimulatedCluster, type SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
-import { rootTree } from './root-tree.ts'
+import { rootTree } from './repair/root-tree.ts'
 
 interface PendingRequest {
   readonly to: Address

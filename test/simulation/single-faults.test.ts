@@ -6,7 +6,7 @@ import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import type { PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import type { WorkloadName } from '../../simulation/clients/workload.ts'
-import { rootTree } from './root-tree.ts'
+import { rootTree } from './repair/root-tree.ts'
 
 const fromMs = 8_000
 const untilMs = 48_000

@@ -10,7 +10,7 @@ import { assert, costlyAssertions } from '../../model/assertion.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { NeverRests, Simulation, type WorldOptions } from '../../simulation/index.ts'
 import { throwsWith } from '../patterns.ts'
-import { rootTree } from './root-tree.ts'
+import { rootTree } from './repair/root-tree.ts'
 
 /** Records when each message arrives, by its own clock. */
 const journal: Behaviour<undefined, Message, string[]> = {

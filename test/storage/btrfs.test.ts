@@ -10,7 +10,7 @@ import { prepareLockFiles } from '../../storage/table/lock-files.ts'
 import { checkParts } from '../../storage/table/table-check.ts'
 import { fileAt, partFile, rootFile } from '../../storage/table/table.ts'
 import { unlessMounting } from '../abilities.ts'
-import { fillDisk, mounted } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 

@@ -12,7 +12,7 @@ import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForReading, tableDirectory, rootFile } from '../../storage/table/table.ts'
 import { WrittenFile } from '../../storage/table/written-table.ts'
 import { unlessMounting } from '../abilities.ts'
-import { fillDisk, mounted } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 

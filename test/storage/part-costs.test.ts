@@ -15,7 +15,7 @@ import { secureRoom } from '../../storage/table/table-room.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { entriesOf, partFile } from '../../storage/table/table.ts'
 import { unlessMounting } from '../abilities.ts'
-import { fillDisk, mounted } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
 

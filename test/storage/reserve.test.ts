@@ -5,7 +5,7 @@ import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { replaceWithReserve, Reserve, watchReserve } from '../../storage/directory/reserve.ts'
 import { unlessMounting } from '../abilities.ts'
-import { fillDisk, mounted } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { throwsWith } from '../patterns.ts'
 
 const mebibyte = 1024 * 1024

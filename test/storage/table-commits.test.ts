@@ -7,7 +7,7 @@ import type { TableChange } from '../../storage/table/table-summaries.ts'
 import { openTableForWriting, tableDirectory, rootFile } from '../../storage/table/table.ts'
 import { unlessMounting } from '../abilities.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
-import { fillDisk, mounted } from '../cluster/full-disk.ts'
+import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
 
 /** An error of LMDB itself has a number as its code. */

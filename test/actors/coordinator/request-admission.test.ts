@@ -1,5 +1,5 @@
 import t from 'tap'
-import { BusyThread } from '../../simulation/busy-thread.ts'
+import { BusyThread } from '../../simulation/load/busy-thread.ts'
 
 const costs = { arrival: 0.001, answer: 0.001, read: 0.01, write: 0.01 }
 

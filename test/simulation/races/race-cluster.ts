@@ -8,7 +8,7 @@ import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts
 import type { Behaviour } from '../../../runtime/actor.ts'
 import type { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../../../simulation/cluster/watched-system.ts'
-import { rootTree } from '../root-tree.ts'
+import { rootTree } from '../repair/root-tree.ts'
 import { type SimulatedClient, servingCluster } from '../serving-cluster.ts'
 import { kindOf, MessageRules } from './message-rules.ts'
 

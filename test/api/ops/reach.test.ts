@@ -1,0 +1,64 @@
+import t from 'tap'
+import type { ReachReply } from '../../../actors/membership/reach-protocol.ts'
+import type { ReachShown } from '../../../ops/reach/reach.ts'
+import { reachTroubles } from '../../../ops/reach/reach-words.ts'
+import { fits } from '../../patterns.ts'
+import { httpClusterRig, problemOf } from '../http/http-rig.ts'
+
+t.test(
+  'reach: one direction between two hosts is cut, direct links of a third fail → both are listed, with since when',
+  async t => {
+    const { ask, store } = await httpClusterRig(t)
+    store.inspect(host => ({
+      connections: (_, report) => report({ routes: null, links: [{ peer: 'b', isOpen: host !== 'c', forMs: 60_000 }] })
+    }))
+    const cutOff = { name: 'b', probes: 'through_others', forMs: 30_000 }
+    store.change<ReachReply>('reach', (reach, host) =>
+      host === 'a' ? { ...reach, members: [cutOff, ...reach.members.filter(({ name }) => name !== 'b')] } : reach
+    )
+    const shown = (await ask('GET', '/api/v1/reach')).json()
+    fits(t, shown, { hosts: ['a', 'b', 'c'], silent: [], unreached: [] })
+    fits(t, shown.pairs, [
+      { from: 'a', to: 'b', probes: { state: 'through_others' }, route: null, links: { state: 'open' } },
+      { from: 'c', to: 'b', probes: { state: 'directly' }, links: { state: 'failing' } }
+    ])
+    const sinceMs = Date.now() - Date.parse(shown.pairs[0].probes.since)
+    t.ok(sinceMs >= 30_000 && sinceMs < 60_000, `${sinceMs} ms`)
+    t.same(
+      reachTroubles(shown).map(({ code, hosts, text }) => [code, ...hosts, text].join(' ')),
+      [
+        'unreachable a does not reach b directly; b reaches a',
+        'links_blocked c cannot connect to the threads of b; b has no such trouble with c'
+      ]
+    )
+    const ofB = (await ask('GET', '/api/v1/reach?host=b')).json()
+    fits(t, ofB, { hosts: ['b'], pairs: [{ from: 'b', to: 'a', probes: { state: 'directly' } }, { to: 'c' }] })
+    store.kill('c')
+    fits(t, (await ask('GET', '/api/v1/reach')).json(), { hosts: ['a', 'b'], silent: ['c'] })
+    t.equal((await ask('GET', '/api/v1/reach?host=zz')).statusCode, 404)
+    t.match(problemOf(await ask('GET', '/api/v1/reach?host=zz'))['detail'], /a, b, c/)
+  }
+)
+
+const cut = (from: string, to: string): ReachShown => ({
+  from,
+  to,
+  probes: { state: 'through_others', since: `2026-01-01T00:00:0${to.length}Z` },
+  route: null,
+  links: null
+})
+
+t.test('reach in words: both directions → one sentence; a host with trouble with 40 others → one, which counts them', async t => {
+  const hosts = ['a', 'bb', 'c']
+  fits(t, reachTroubles({ hosts, pairs: [cut('a', 'bb'), cut('bb', 'a')] }), [
+    { hosts: ['a', 'bb'], text: 'do not reach each other directly', since: '2026-01-01T00:00:01Z' }
+  ])
+  const others = Array.from({ length: 40 }, (_, at) => `h${at}`)
+  const star = others.flatMap(name => [cut(name, 'a'), cut('a', name)])
+  const troubles = reachTroubles({ hosts: [...hosts, ...others], pairs: [...star, cut('bb', 'c')] })
+  fits(t, troubles, [
+    { hosts: ['a'], text: 'does not reach h0, h1, h2 and 37 others directly' },
+    { hosts: ['bb'], text: 'does not reach c directly; c reaches bb' }
+  ])
+  t.equal(troubles.length, 2)
+})

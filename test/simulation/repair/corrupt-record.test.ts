@@ -1,0 +1,131 @@
+import t from 'tap'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { servingCluster } from '../serving-cluster.ts'
+import { areEqual, sumOf } from './exchange-cluster.ts'
+
+const partitions = 8
+
+function partition(key: Key): number {
+  return partitionOf(positionOf(key), partitions)
+}
+
+const serving = (seed: number) => servingCluster({ seed, hosts: 3, partitions })
+
+t.test('I4: 3 hosts, a record is damaged on one → an error instead of data, repaired from the others, counted once', async t => {
+  const { cluster, client } = serving(1)
+  const key = keyOfText('b', 'k')
+  t.equal(client.put('h1', key, 'v1')?.kind, 'written')
+  t.same(client.values('h2', key, { level: 'all' }), ['v1'])
+  const machine = cluster.machine('h1')
+  machine.disk.corrupt(partition(key), key)
+  const other = client.vnode('h2', key, replyTo => ({ kind: 'read', key, replyTo }))
+  const answer = client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
+  t.equal(answer?.kind, 'failed')
+  t.equal(answer?.kind === 'failed' && answer.fault.code, 'corrupt_record')
+  t.same(client.values('h1', key), ['v1'], 'the other two hosts form a quorum')
+  t.ok(
+    cluster.simulation.runUntil(() => sumOf(cluster, 'repaired_records_total') === 1, 30_000, 50),
+    'it is repaired'
+  )
+  const after = client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
+  t.same(after, other)
+  t.equal(sumOf(cluster, 'corrupt_records_total'), 1)
+  t.ok(areEqual(cluster.machines))
+  t.same(cluster.crashes, [])
+})
+
+t.test('I4: a record is damaged while another owner is down → an error until that owner has answered, too', async t => {
+  const { cluster, client } = serving(2)
+  const key = keyOfText('b', 'k')
+  t.equal(client.put('h1', key, 'v1', undefined, { level: 'all' })?.kind, 'written')
+  cluster.kill('h3', false)
+  t.ok(cluster.simulation.runUntil(() => client.put('h1', keyOfText('b', 'other'), 'x')?.kind === 'written', 30_000, 500))
+  cluster.machine('h1').disk.corrupt(partition(key), key)
+  cluster.clock.run(cluster.clock.now() + 8_000)
+  t.equal(client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))?.kind, 'failed')
+  const refused = client.put('h1', key, 'v2')
+  t.equal(
+    refused?.kind === 'refused' && refused.fault.outcome,
+    'refused',
+    'this host coordinates no write, because it would ignore the damaged values'
+  )
+  cluster.clock.run(cluster.clock.now() + 30_000)
+  t.equal(client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))?.kind, 'failed')
+  cluster.start('h3')
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'repaired_records_total') === 1, 60_000, 100))
+  t.same(client.values('h1', key, { level: 'all' }), ['v1'])
+})
+
+t.test('I5: a record with five blind writes is damaged → the next write at that host replaces none of them', async t => {
+  const { cluster, client } = serving(3)
+  const key = keyOfText('b', 'k')
+  for (let index = 0; index < 5; index++) client.put('h1', key, `blind ${index}`)
+  t.equal(client.values('h1', key, { level: 'all' })?.length, 5)
+  cluster.machine('h1').disk.corrupt(partition(key), key)
+  client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'repaired_records_total') === 1, 30_000, 50))
+  t.equal(client.put('h1', key, 'blind 5')?.kind, 'written')
+  t.equal(client.values('h2', key, { level: 'all' })?.length, 6)
+  const reply = client.get('h2', key)
+  const dots = reply?.kind === 'got' ? decodeSiblings(reply.siblings).versions : []
+  t.equal(new Set(dots.map(version => version.vnode)).size, 2, 'the write after the repair has another vnode id')
+})
+
+t.test('I4: a damaged record that no other owner has → dropped, and counted as lost', async t => {
+  const { cluster, client } = serving(4)
+  const key = keyOfText('b', 'k')
+  const machine = cluster.machine('h1')
+  t.equal(client.put('h1', key, 'v1', undefined, { level: 'all' })?.kind, 'written')
+  for (const name of ['h2', 'h3']) {
+    const { disk } = cluster.machine(name)
+    disk.write([{ partition: partition(key), key, record: undefined }])
+  }
+  machine.disk.corrupt(partition(key), key)
+  client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'lost_records_total') === 1, 30_000, 50))
+  t.same(client.values('h1', key, { level: 'all' }), [])
+})
+
+t.test('I4: a single host, a damaged record → counted as lost, and the key can be written again', async t => {
+  const { cluster, client } = servingCluster({ seed: 5, hosts: 1, partitions })
+  const key = keyOfText('b', 'k')
+  t.equal(client.put('h1', key, 'v1')?.kind, 'written')
+  cluster.machine('h1').disk.corrupt(partition(key), key)
+  t.equal(client.values('h1', key), undefined)
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'lost_records_total') === 1, 30_000, 50))
+  t.same(client.values('h1', key), [])
+  t.equal(client.put('h1', key, 'v2')?.kind, 'written')
+  t.same(client.values('h1', key), ['v2'])
+  t.same(cluster.crashes, [])
+})
+
+t.test('I4: a single host has damaged records while two others join → they join, and no write is lost', async t => {
+  const { cluster, client } = servingCluster({ seed: 6, hosts: 1, partitions })
+  const keys = Array.from({ length: 10 }, (_, index) => keyOfText('b', `k${index}`))
+  const known = (standing: string) =>
+    cluster.machine('h1').saved?.members.filter(member => member.standing === standing).length ?? 0
+  for (const key of keys) t.equal(client.put('h1', key, 'v1')?.kind, 'written')
+  for (const { name } of [cluster.add(), cluster.add()]) cluster.start(name)
+  t.ok(cluster.simulation.runUntil(() => known('joining') > 0, 60_000, 10))
+  for (const key of keys) client.put('h1', key, 'v2')
+  t.equal(known('up'), 1, 'the new hosts are not up yet')
+  for (const key of keys) cluster.machine('h1').disk.corrupt(partition(key), key)
+  t.ok(
+    cluster.simulation.runUntil(() => known('up') === 3, 60_000, 100),
+    'the joins do not wait for damaged records'
+  )
+  const heldBy = (host: string, key: Key): string[] => {
+    const reply = client.vnode(host, key, replyTo => ({ kind: 'read', key, replyTo }))
+    const versions = reply?.kind === 'record' ? decodeSiblings(reply.siblings).versions : []
+    return versions.map(({ value }) => Buffer.from(value).toString()).sort()
+  }
+  for (const host of ['h2', 'h3']) for (const key of keys) t.same(heldBy(host, key), ['v1', 'v2'])
+  // A partition that a new host already had was not read, so its damage shows only now.
+  for (const key of keys) client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
+  t.equal(sumOf(cluster, 'corrupt_records_total'), keys.length)
+  const ended = () => sumOf(cluster, 'repaired_records_total') + sumOf(cluster, 'lost_records_total')
+  t.ok(cluster.simulation.runUntil(() => ended() === keys.length, 30_000, 50))
+  for (const key of keys) t.same(client.values('h2', key, { level: 'all' }), ['v1', 'v2'])
+  t.same(cluster.crashes, [])
+})
