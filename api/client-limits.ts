@@ -55,12 +55,12 @@ export class ClientLimits {
    * @param user undefined for the cluster's token, or without credentials
    * @param place connection or address, which names a client without a user
    */
-  excess(user: string | undefined, place: string, request: LimitedRequest, nowMs: number): Fault | undefined {
+  charge(user: string | undefined, place: string, request: LimitedRequest, nowMs: number): Fault | undefined {
     return this.#check(this.#options.allowance, user, place, request, nowMs)
   }
 
   /** Counts another operation of a message that was accepted, such as a batch. */
-  excessOfMore(user: string | undefined, place: string, nowMs: number): Fault | undefined {
+  chargeMore(user: string | undefined, place: string, nowMs: number): Fault | undefined {
     const { requestsPerSecond } = this.#options.allowance
     return this.#check({ requestsPerSecond }, user, place, { id: '', bytes: 0, deadlineMs: 0 }, nowMs)
   }

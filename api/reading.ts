@@ -1,6 +1,6 @@
 import { expiryMsOf, type Got, type Written } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
-import { stampIn } from '../model/consistent/shown-value.ts'
+import { serialIn } from '../model/consistent/shown-value.ts'
 import { fault } from '../model/fault.ts'
 import { hexOf } from '../model/hex-word.ts'
 import { lockBucket } from '../model/key.ts'
@@ -121,5 +121,5 @@ export const nothingTouched = Object.freeze(fault('not_found', 'there is no valu
 
 /** The fence of a lock that was taken or renewed; undefined after any other write. */
 export function writtenFence({ digest, context }: Written, bucket: string): number | undefined {
-  return bucket === lockBucket && digest !== undefined ? stampIn(context) : undefined
+  return bucket === lockBucket && digest !== undefined ? serialIn(context) : undefined
 }

@@ -20,7 +20,7 @@ import { UsersPage } from './pages/users.tsx'
 import { Empty } from './parts/card.tsx'
 import { Ways } from './parts/concerns.tsx'
 import { WithHosts } from './parts/host-name.tsx'
-import { iconOf, Mark } from './parts/mark.tsx'
+import { iconOf, Logo } from './parts/logo.tsx'
 import { WithCode } from './parts/notes.tsx'
 import { SilentHost } from './parts/silent-host.tsx'
 import { inOrder } from './parts/table.tsx'
@@ -100,7 +100,7 @@ export function App() {
     <WithHosts names={(cluster.value?.hosts ?? []).map(host => host.name).sort(inOrder)}>
       <header class="side">
         <div class="brand">
-          <Mark />
+          <Logo />
           <strong>
             Carillon{cluster.value !== undefined && <small>{embedded ? 'embedded store' : `cluster ${name}`}</small>}
           </strong>

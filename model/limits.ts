@@ -41,7 +41,7 @@ export const limits = Object.freeze({
   /** How far a client's context may move the stamp of a write ahead of its host's clock. A wrong time zone stays below this. */
   seenStampAheadMsMax: 24 * 3_600_000,
   /** Entries that the context of a hint may reach through writes made while all owners of the key were away. */
-  standInEntriesMax: 512,
+  fallbackEntriesMax: 512,
   /** Hints that one handoff has in flight at once. */
   handoffInFlightMax: 32,
   /** Rate limit of one handoff. */
@@ -246,8 +246,8 @@ export const limits = Object.freeze({
   /** How long a coordinator stays alert after an overload. */
   admissionAlertMs: 2_000,
   /** A NATS door keeps as many requests in flight as it serves in this time, and at least this many. */
-  intakePeriodMs: 100,
-  intakeRequestsMin: 256,
+  inFlightPeriodMs: 100,
+  inFlightRequestsMin: 256,
   /** Callers that a NATS door tells apart in an overload, and names that it has seen only once. All others count as one caller. */
   callersMax: 4_096,
   strangersMax: 16_384,

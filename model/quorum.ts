@@ -181,7 +181,7 @@ function badCount(name: string, value: number, n: number): Fault | undefined {
 
 /**
  * The guarantee of reads and writes with these counts. `strong`: every read reaches a replica with the latest acknowledged write.
- * `sloppy`: that would hold, but fallbacks stood in for primaries. `weak`: neither.
+ * `sloppy`: that would hold, but fallbacks answered for owners. `weak`: neither.
  * @see DeCandia et al., Dynamo (SOSP 2007), sections 4.5 and 4.6; Gifford, Weighted Voting (SOSP 1979)
  */
 export function strength(r: number, w: number, n: number, sloppy: boolean): 'strong' | 'sloppy' | 'weak' {

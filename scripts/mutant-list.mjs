@@ -112,11 +112,11 @@ export const mutants = {
     kind: 'plain',
     edits: [['model/deletes/floor.ts', 'counterOf(seen, vnode), counterOf(seenBefore, vnode))', 'counterOf(seen, vnode))']]
   },
-  // A stand-in still claims all its earlier dots after it has delivered and erased their hint.
+  // A fallback still claims all its earlier dots after it has delivered and erased their hint.
   'forgetful-stand-in': {
     kind: 'plain',
     edits: [
-      ['actors/vnode/repair/vnode-hints.ts', 'counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0', 'false']
+      ['actors/vnode/repair/vnode-hints.ts', 'counterSeen(decodeSiblings(record).context, fallbackIdOf(dots.vnode)) > 0', 'false']
     ]
   },
   // A hint is erased on delivery although a later write was merged into it meanwhile.

@@ -16,7 +16,9 @@ export const retiredWords = [
   ['clerk', 'messenger'],
   ['desk', 'connection, or requests'],
   ['anew', 'again, or as new'],
-  ['under way', 'in flight, or running']
+  ['under way', 'in flight, or running'],
+  ['stand in', 'fallback, or double'],
+  ['stand ins', 'fallbacks, or doubles']
 ]
 
 const ports = ['bus/bus.ts', 'storage/record-store.ts']

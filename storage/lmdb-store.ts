@@ -38,7 +38,7 @@ import { RefusedWrites } from './refused-writes.ts'
 import { DiskBudget } from './table/disk-budget.ts'
 import { lacksDescriptors, logDirectory, partsDirectory, type Table, tableDirectory, tableRecord } from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
-import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
+import { summarySeedOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import { type TablePairs, TableViews } from './table/table-views.ts'
 import type { StoreOrder, TableWriterPort } from './table/table-writer-protocol.ts'
 import { checkedPaths, logFolderCheck } from './log/log-folder.ts'
@@ -176,7 +176,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     const rootOf = (): Table | undefined => (views.isDivided ? views.root : undefined)
     this.#format = options.format ?? plainFormat
     this.#records = new TableRecords(this.#format, rootOf)
-    this.#summaries = new TableSummaries(directoryStampOf(options.directory), this.#format, rootOf)
+    this.#summaries = new TableSummaries(summarySeedOf(options.directory), this.#format, rootOf)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
     const folders = new PinnedFiles([options.directory, tableDirectory(options.directory), partsDirectory(options.directory)])

@@ -310,7 +310,7 @@ export type CoordinatorMessage =
   | { readonly kind: 'room-changed' }
   /** Timer of the coordinator: check for requests that are overdue. */
   | { readonly kind: 'tick' }
-  /** Sent by the coordinator to itself through the data lane, to measure how long requests wait there. */
+  /** A probe that the coordinator sends to itself through the data lane, to measure how long requests wait there. */
   | { readonly kind: 'mark'; readonly putAtMs: number }
   /** Sent by the coordinator to itself, behind the messages that may still join a list. */
   | { readonly kind: 'depart' }

@@ -154,7 +154,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'host-check':
         return
       case 'mark':
-        return state.admission.marked(message.putAtMs)
+        return state.admission.probeReturned(message.putAtMs)
       case 'tick':
         return tick(state, context)
       case 'ring':
@@ -307,7 +307,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   for (const host of view.hosts) {
     const known = before?.hosts.find(each => each.name === host.name)
     if (state.silent.isAny && known?.incarnation !== host.incarnation) state.silent.heard(host.name)
-    // A suspected host may still answer. It is waited for if no other host could stand in for it.
+    // A suspected host may still answer. It is waited for if no other host could be its fallback.
     const mayAnswer = isReachable(host) || (host.state === 'suspect' && view.hosts.length <= view.replicas)
     if (host.name !== context.host && !mayAnswer) giveUpOn(host.name, state, context)
   }

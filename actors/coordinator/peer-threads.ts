@@ -111,17 +111,17 @@ export class PeerThreads {
     else if (this.#late.size > 0) this.#late.delete(address)
   }
 
-  /** Whether to give the replica a read that others could answer. If so, the read is counted. */
-  takesRead(replica: Replica, nowMs: number): boolean {
+  /** Decides whether the replica gets a read that others could answer. If so, the read is counted. */
+  admitRead(replica: Replica, nowMs: number): boolean {
     const isLate = this.#late.size > 0 && this.#late.has(replica.lists.address)
-    return replica.host.isAside !== true && !isLate && this.takesMore(replica, nowMs)
+    return replica.host.isAside !== true && !isLate && this.admitMore(replica, nowMs)
   }
 
-  /** False if the replica's host has only just begun to serve, and has had its share for now. */
-  takesMore({ host }: Replica, nowMs: number): boolean {
+  /** Counts a request. @returns false if the replica's host has only just begun to serve, and has had its share for now */
+  admitMore({ host }: Replica, nowMs: number): boolean {
     const start = this.#starts.size === 0 ? undefined : this.#starts.get(host.name)
     if (start?.isOver(nowMs) === true) this.#starts.delete(host.name)
-    return start?.takes(nowMs) ?? true
+    return start?.admit(nowMs) ?? true
   }
 }
 

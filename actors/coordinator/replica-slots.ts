@@ -35,16 +35,16 @@ export interface SlotTerms {
   readonly groups: readonly GroupNeeds[]
   readonly primariesNeeded: number
   readonly durableNeeded: number
-  /** Whether answers of stand-ins count. */
+  /** Whether answers of fallbacks count. */
   readonly isSloppy: boolean
-  /** Whether stand-ins keep hints. A hint is erased once its owner has it, so an owner and its stand-ins count as one copy. */
+  /** Whether fallbacks keep hints. A hint is erased once its owner has it, so an owner and its fallbacks count as one copy. */
   readonly leavesHints?: boolean
   readonly startedMs: number
   readonly trace?: RequestTrace | undefined
 }
 
 /** A host beyond the preference list that answers for an owner. */
-interface StandIn {
+interface Fallback {
   readonly replica: Replica
   /** Slot of the owner. */
   readonly target: number
@@ -60,7 +60,7 @@ const ticksMax = 2 ** 29 - 1
 
 /**
  * The replicas of one request: which were asked, what became of each, and whether that is enough. Pure.
- * Slots of the owners come first, in preference order; each stand-in adds one.
+ * Slots of the owners come first, in preference order; each fallback adds one.
  */
 export class ReplicaSlots {
   readonly set: ReplicaSet
@@ -78,7 +78,7 @@ export class ReplicaSlots {
    * ticks × 4 + state. The second is when its replica was asked: ticks × 2, plus 1 for a hedge.
    */
   readonly #marks: number[]
-  #standIns: readonly StandIn[] = none
+  #fallbacks: readonly Fallback[] = none
   #mintedTicks = -1
   /** Why replicas failed, by slot. */
   #troubles: Map<number, string> | undefined
@@ -145,15 +145,15 @@ export class ReplicaSlots {
 
   replicaAt(slot: number): Replica | undefined {
     const { replicas } = this.set
-    return slot < replicas.length ? replicas[slot] : this.#standIns[slot - replicas.length]?.replica
+    return slot < replicas.length ? replicas[slot] : this.#fallbacks[slot - replicas.length]?.replica
   }
 
-  /** Slot of the owner that the replica in `slot` is, or stands in for. */
+  /** Slot of the owner that the replica in `slot` is, or is a fallback for. */
   ownerSlotOf(slot: number): number {
-    return this.#standIns[slot - this.set.replicas.length]?.target ?? slot
+    return this.#fallbacks[slot - this.set.replicas.length]?.target ?? slot
   }
 
-  /** The owner that the replica in `slot` is, or stands in for. */
+  /** The owner that the replica in `slot` is, or is a fallback for. */
   ownerOf(slot: number): Replica {
     return this.set.replicas[this.ownerSlotOf(slot)]!
   }
@@ -189,15 +189,15 @@ export class ReplicaSlots {
   }
 
   /**
-   * Adds a stand-in for the owner in `target`: the next reachable host beyond the preference list.
+   * Adds a fallback for the owner in `target`: the next reachable host beyond the preference list.
    * @param preferred use this host instead
    * @returns its slot, which is idle; −1 if there is no host left
    */
-  standIn(target: number, preferred?: Replica): number {
+  addFallback(target: number, preferred?: Replica): number {
     if (!this.set.mayFallBack || this.count >= slotsMax) return -1
-    const replica = preferred ?? this.set.fallbacks.find(each => !this.#standIns.some(standIn => standIn.replica === each))
+    const replica = preferred ?? this.set.fallbacks.find(each => !this.#fallbacks.some(fallback => fallback.replica === each))
     if (replica === undefined) return -1
-    this.#standIns = [...this.#standIns, { replica, target }]
+    this.#fallbacks = [...this.#fallbacks, { replica, target }]
     this.#marks.push(idle, 0)
     if (this.#isSloppy) {
       const owner = this.set.replicas[target]!
@@ -207,15 +207,15 @@ export class ReplicaSlots {
     return this.count - 1
   }
 
-  hasStandIn(target: number): boolean {
-    return this.#standIns.some(standIn => standIn.target === target)
+  hasFallback(target: number): boolean {
+    return this.#fallbacks.some(fallback => fallback.target === target)
   }
 
-  /** Slot of this host as a present owner, else as a stand-in; −1: neither. */
+  /** Slot of this host as a present owner, else as a fallback; −1: neither. */
   get ownSlot(): number {
     const { replicas, selfSlot } = this.set
     if (replicas[selfSlot]?.isPresent === true) return selfSlot
-    const at = this.#standIns.findIndex(standIn => standIn.replica.isSelf)
+    const at = this.#fallbacks.findIndex(fallback => fallback.replica.isSelf)
     return at < 0 ? -1 : replicas.length + at
   }
 
@@ -291,7 +291,7 @@ export class ReplicaSlots {
 
   /** Whether a slot before `end` counts already for the copy that the owner of `slot` will hold. */
   #isCopyCounted(slot: number, end: number): boolean {
-    if (this.#standIns === none || !this.#leavesHints) return false
+    if (this.#fallbacks === none || !this.#leavesHints) return false
     for (let other = 0; other < end; other++)
       if (this.#isCounted(other) && this.ownerSlotOf(other) === this.ownerSlotOf(slot)) return true
     return false

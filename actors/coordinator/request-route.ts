@@ -217,7 +217,7 @@ function passOn(
   const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(Number.MIN_VALUE, deadlineMs - nowMs)
   // The next host applies the bucket's `writes` by itself.
   const asked = request.kind === 'put' && request.isSetImplied ? { ...request, mode: 'put' as const } : request
-  // The next owner may not have this host's mark yet, and must not send a vote back.
+  // The next owner may not know yet that this host is degraded, and must not send a vote back.
   const isLastHop = properties.type === 'consistent' && !place.isSelf && state.ring!.self?.isBypassed === true
   const hops = isLastHop ? hopsMax : request.hops + 1
   context.send(state.ring!.coordinatorOf(place.host, partition), { ...asked, hops }, budgetMs)

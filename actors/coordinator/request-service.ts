@@ -25,7 +25,7 @@ export function serve(state: CoordinatorState, request: StoreRequest, context: C
   // Remember every write, even if it is refused: the reply must stay true if the same message arrives again.
   if (request.kind !== 'get' && !state.recent.begin(request.replyTo, request.hops)) return
   const late = request.kind === 'get' ? undefined : state.lateWrites.refusal(context.deadlineMs, context.recently(), context)
-  const why = late ?? state.admission.late(context) ?? start(state, request, context)
+  const why = late ?? state.admission.refuseIfLate(context) ?? start(state, request, context)
   if (why === undefined) return
   // Shedding load has to be cheap, so it is only counted.
   if (why.code === 'overloaded' || why.code === 'rate_limited') refuse(request.replyTo, why, state, context)
@@ -55,7 +55,7 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
     hops: hopsMax,
     replyTo
   }
-  const routed = state.admission.late(context) ?? takeHere(state, request, context)
+  const routed = state.admission.refuseIfLate(context) ?? takeHere(state, request, context)
   if ('code' in routed) return refuse(replyTo, routed, state, context)
   const { set, properties } = routed.route
   let reachable = 0
@@ -73,7 +73,7 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
   if (route === undefined || 'code' in route) return route
   if (state.gate.refusal !== undefined && request.kind !== 'get' && !isInternalKey(request.key)) return state.gate.refusal
   const excess =
-    (passesLimits(request, route.properties, state) ? undefined : state.limits.excess(request, route.properties, context)) ??
+    (passesLimits(request, route.properties, state) ? undefined : state.limits.charge(request, route.properties, context)) ??
     state.admission.excess(request, state) ??
     roomFault(request, route, state, context)
   if (excess !== undefined) return excess

@@ -200,7 +200,7 @@ export class ChangedKeys {
     const relation = delivered.relationOf(key, shown)
     const isOvertaken = delivered.hasChangedSince(key, count)
     if (isOvertaken && (relation === 'concurrent' || (relation === 'older' && isAgain))) return 'overtaken'
-    // The stamps of a voted key follow the clock, and may start lower after a purge.
+    // The serials of a voted key follow the clock, and may start lower after a purge.
     const isKnown = relation === 'same' || (relation === 'older' && (isOvertaken || !this.#isVoted(key)))
     if (isKnown && !isAgain) return 'done'
     const changedMs = notes[0]?.changedMs ?? Number.NEGATIVE_INFINITY

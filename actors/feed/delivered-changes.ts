@@ -1,6 +1,6 @@
 import { type CausalContext, covers, descends } from '../../model/causal-context.ts'
 import { withoutOutranked } from '../../model/consistent/held.ts'
-import { stampsId } from '../../model/consistent/shown-value.ts'
+import { serialsId } from '../../model/consistent/shown-value.ts'
 import { isErased, lastExpiryOf, withoutVersions } from '../../model/deletes/erasure.ts'
 import { marksOf, type ReadonlyMarks } from '../../model/feed-marks.ts'
 import { type FeedPosition, fingerprintOf, withoutKey } from '../../model/feed-position.ts'
@@ -193,7 +193,7 @@ export class DeliveredChanges {
     if (this.#marks === undefined) return false
     const highest = this.#marks.counterOf(vnode)
     if (highest !== undefined) return counter <= highest
-    if (vnode === stampsId || this.#terms.isForeign(vnode)) return changedMs <= this.#startedMs
+    if (vnode === serialsId || this.#terms.isForeign(vnode)) return changedMs <= this.#startedMs
     return !this.#terms.isPresent(vnode, counter)
   }
 }

@@ -44,8 +44,8 @@ export class WatcherLimits {
     this.#ofClients = new LimitNotes('client', metrics, log)
   }
 
-  /** @returns why a client may not open another feed of a bucket; undefined if it may */
-  excess(
+  /** Counts and logs a refusal. @returns why a client may not open another feed of a bucket; undefined if it may */
+  enforce(
     { bucket, client }: Pick<PullChanges, 'bucket' | 'client'>,
     max: { readonly ofBucket: number; readonly ofClient: number },
     open: readonly OpenFeed[],
@@ -381,7 +381,7 @@ function watchersFault(state: State, message: PullChanges, context: ServerContex
   const nowMs = context.now()
   const feeds = [...state.feeds].filter(feed => !isLeft(feed, nowMs))
   const groups = [...state.groups].flatMap(([prefix, { client, isIdle }]) => (isIdle ? [] : [{ prefix, client }]))
-  return state.watchers.excess(message, { ofBucket, ofClient }, [...feeds, ...groups], nowMs)
+  return state.watchers.enforce(message, { ofBucket, ofClient }, [...feeds, ...groups], nowMs)
 }
 
 function isLeft({ pull, pulledMs }: Feed, nowMs: number): boolean {

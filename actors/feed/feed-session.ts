@@ -1,5 +1,5 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import { stampsId } from '../../model/consistent/shown-value.ts'
+import { serialsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { awayMarkOf, type FeedMarks, leadIdOf, loneIdOf, type Mark, marksOf } from '../../model/feed-marks.ts'
 import {
@@ -379,7 +379,7 @@ export class FeedSession {
     if (changedMs === undefined || this.#ports.view().moving !== 0) return
     if (this.#sources.some(({ hole, clearedMs }) => hole !== undefined || clearedMs <= changedMs)) return
     const ids = new Set([
-      stampsId,
+      serialsId,
       ...this.#sources.flatMap(({ list, minter }) => [list, loneIdOf(list), leadIdOf(list), minter[0]])
     ])
     run.marks.retain(ids)
@@ -394,7 +394,7 @@ export class FeedSession {
    */
   #minters(): readonly number[] {
     const askedMs = new Map<number, number>()
-    const named = new Set([stampsId])
+    const named = new Set([serialsId])
     for (const { host, silentMs, lastAskedMs, minter } of this.#run.sources.values()) {
       askedMs.set(host.uid, Math.min(silentMs === undefined ? lastAskedMs : -Infinity, askedMs.get(host.uid) ?? Infinity))
       named.add(minter[0])

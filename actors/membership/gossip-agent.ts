@@ -17,7 +17,7 @@ import { bucketsWithProperties } from '../ring/bucket-table.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable } from './gossip-buckets.ts'
 import { takeRingEvent } from './gossip-changes.ts'
-import { announceMark } from './ring-keeper-protocol.ts'
+import { announceDegradation } from './ring-keeper-protocol.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
@@ -441,7 +441,7 @@ function round(state: GossipState, context: GossipContext): void {
 function reportSlowNetwork({ network, members }: GossipState, context: GossipContext): void {
   if (!network.isSlow(context.now())) return
   const present = members.members.filter(({ state }) => !isGone(state))
-  announceMark(context.resources.self.uid, { cause: 'network_slow', isFull: false }, present, context)
+  announceDegradation(context.resources.self.uid, { cause: 'network_slow', isFull: false }, present, context)
 }
 
 /** A new host that was let in asks again until it knows all members. */

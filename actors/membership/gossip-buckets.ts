@@ -20,7 +20,7 @@ import {
   replicationsOf,
   resizesOf
 } from '../ring/bucket-table.ts'
-import { markOf, type Resize, united } from '../ring/resize.ts'
+import { hostProgressOf, type Resize, united } from '../ring/resize.ts'
 import { type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import {
   commit,
@@ -184,14 +184,14 @@ export function markKnown(state: GossipState, context: GossipContext): void {
   const resizes = resizesOf(state.table)
   if (resizes === '' || !hasSettled(state, resizes, context, 'resizes')) return
   const { uid } = context.resources.self
-  advance(state, resize => (markOf(resize, uid) === undefined ? { ...resize, marks: [[uid, 1, '']] } : resize), context)
+  advance(state, resize => (hostProgressOf(resize, uid) === undefined ? { ...resize, marks: [[uid, 1, '']] } : resize), context)
 }
 
 export function markFilled(state: GossipState, { resizes, ring, isComplete }: Filled, context: GossipContext): void {
   if (resizes !== resizesOf(state.table)) return
   const { uid } = context.resources.self
   const filled = (resize: Resize): Resize => {
-    const [, count = 0, filledFor = ''] = markOf(resize, uid) ?? []
+    const [, count = 0, filledFor = ''] = hostProgressOf(resize, uid) ?? []
     return filledFor === ring ? resize : { ...resize, marks: [[uid, count + 1, ring]] }
   }
   advance(state, isComplete ? () => undefined : filled, context)

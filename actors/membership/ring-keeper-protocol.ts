@@ -1,5 +1,5 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import type { Degradation } from '../../model/membership/disk-health.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { wireOfDegradedHosts, wireRangeOf } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -14,9 +14,12 @@ export const ringLeaseMs = 2_000
 
 /** Handled by the ring keeper of a host: `HOST.system.ring-keeper`. */
 export type RingKeeperMessage =
-  /** From the disk watcher of any host, every `markRenewalMs` while its disk is ill; from its gossip agent for a slow network. */
-  | { readonly kind: 'degraded'; readonly uid: number; readonly thread: ThreadAddress; readonly mark: DegradedMark }
-  /** Timer: that thread has not renewed its mark. */
+  /**
+   * From the disk watcher of any host, every `degradationRenewalMs` while its disk is ill; from its gossip agent for a slow
+   * network.
+   */
+  | { readonly kind: 'degraded'; readonly uid: number; readonly thread: ThreadAddress; readonly mark: Degradation }
+  /** Timer: that thread has not renewed its report. */
   | { readonly kind: 'mark-over'; readonly thread: ThreadAddress }
   /** Timer: that host no longer counts as back from a full memory. */
   | { readonly kind: 'return-over'; readonly uid: number }
@@ -90,19 +93,24 @@ export function followRing(
   context.after(untilNextMs(context.now(), ringLeaseMs), { kind: 'renew-ring' })
 }
 
-/** How often the mark of a degraded host is renewed, and how long it lasts without that. */
-export const markRenewalMs = 1_000
-export const markLeaseMs = 5_000
+/** How often the report of a degraded host is renewed, and how long it lasts without that. */
+export const degradationRenewalMs = 1_000
+export const degradationLeaseMs = 5_000
 
-/** Sets or renews this thread's mark at the ring keepers of those hosts that know marks. @param uid of this host */
-export function announceMark(
+/** Sets or renews this thread's report at the ring keepers of those hosts that understand it. @param uid of this host */
+export function announceDegradation(
   uid: number,
-  mark: DegradedMark,
+  degradation: Degradation,
   hosts: readonly { readonly name: string; readonly version: string }[],
   context: Pick<Context, 'signal' | 'thread'>
 ): void {
   for (const { name, version } of hosts) {
     if (wireRangeOf(version).most < wireOfDegradedHosts) continue
-    context.signal(ringKeeperOf(threadAddressOf(name, 'system')), { kind: 'degraded', uid, thread: context.thread, mark })
+    context.signal(ringKeeperOf(threadAddressOf(name, 'system')), {
+      kind: 'degraded',
+      uid,
+      thread: context.thread,
+      mark: degradation
+    })
   }
 }

@@ -3,7 +3,7 @@ import type { Ref, ThreadAddress } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
-import { degradedText, isOfDisk, isSameMark } from '../../model/membership/disk-health.ts'
+import { degradedText, isOfDisk, isSameDegradation } from '../../model/membership/disk-health.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
 import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
@@ -11,9 +11,9 @@ import { formTeams } from '../../model/ring/teams.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
 import { type BucketTable, defaultsIn, highestN } from '../ring/bucket-table.ts'
-import { markOf, type MarkReport, withMarks, withReturns } from './degraded-hosts.ts'
+import { degradationOf, type DegradationReport, withDegradations, withReturns } from './degraded-hosts.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
-import { markLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
+import { degradationLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
 import { revisionOf, type RingNews } from '../ring/ring-news.ts'
 import { type DatacenterView, hostsOfAll, type HostView, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -29,10 +29,10 @@ interface Subscription {
 
 interface KeeperState {
   view: RingView | undefined
-  /** The view without the marks of degraded hosts. */
-  unmarked: RingView | undefined
+  /** The view before degradations are added. */
+  baseView: RingView | undefined
   /** Only threads of members have one. */
-  readonly reports: Map<ThreadAddress, MarkReport & { readonly timer: TimerId }>
+  readonly reports: Map<ThreadAddress, DegradationReport & { readonly timer: TimerId }>
   /** By uid: see `withReturns`. */
   readonly returns: Map<number, TimerId>
   readonly turnedAway: TurnedAway
@@ -56,7 +56,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   start() {
     return {
       view: undefined,
-      unmarked: undefined,
+      baseView: undefined,
       reports: new Map(),
       returns: new Map(),
       turnedAway: new Map(),
@@ -80,7 +80,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
         return publishAgain(state, context)
       case 'degraded':
       case 'mark-over':
-        return takeMark(state, message, context)
+        return takeDegradation(state, message, context)
       case 'return-over':
         state.returns.delete(message.uid)
         return publishAgain(state, context)
@@ -103,8 +103,8 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   },
 
   stop(state) {
-    // Its metrics outlive it, and must not go on showing a mark.
-    state.view = state.unmarked
+    // Its metrics outlive it, and must not go on showing a degradation.
+    state.view = state.baseView
   },
 
   summary: state => ({
@@ -190,7 +190,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   publish(state, view, context)
 }
 
-function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, context: KeeperContext): void {
+function takeDegradation(state: KeeperState, message: Of<'degraded' | 'mark-over'>, context: KeeperContext): void {
   const { reports, view } = state
   const { thread } = message
   const earlier = reports.get(thread)
@@ -200,14 +200,18 @@ function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, con
   const host = view && hostsOfAll(view).find(each => each.uid === uid)
   if (host === undefined) return
   if (message.kind === 'degraded')
-    reports.set(thread, { uid: host.uid, mark: message.mark, timer: context.after(markLeaseMs, { kind: 'mark-over', thread }) })
-  const mark = markOf(host.uid, reports.values())
-  if (isSameMark(mark, host.degraded)) return
-  if (mark === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
-  else if (host.degraded === undefined || isOfDisk(mark) !== isOfDisk(host.degraded))
-    context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)
-  if (host.degraded?.isFull === true && mark?.isFull !== true) noteReturn(state, host.uid, context)
-  if (mark !== undefined) observeMark(state, host.name, mark.cause, context)
+    reports.set(thread, {
+      uid: host.uid,
+      degradation: message.mark,
+      timer: context.after(degradationLeaseMs, { kind: 'mark-over', thread })
+    })
+  const degradation = degradationOf(host.uid, reports.values())
+  if (isSameDegradation(degradation, host.degraded)) return
+  if (degradation === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
+  else if (host.degraded === undefined || isOfDisk(degradation) !== isOfDisk(host.degraded))
+    context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(degradation)}`)
+  if (host.degraded?.isFull === true && degradation?.isFull !== true) noteReturn(state, host.uid, context)
+  if (degradation !== undefined) observeDegradation(state, host.name, degradation.cause, context)
   publishAgain(state, context)
 }
 
@@ -216,8 +220,8 @@ function noteReturn({ returns }: KeeperState, uid: number, context: KeeperContex
   returns.set(uid, context.after(context.resources.gossip.backMs, { kind: 'return-over', uid }))
 }
 
-/** Every host reports every mark, since a host whose disk hangs may not answer a scrape. */
-function observeMark(state: KeeperState, member: string, cause: string, { metrics }: KeeperContext): void {
+/** Every host reports every degradation, since a host whose disk hangs may not answer a scrape. */
+function observeDegradation(state: KeeperState, member: string, cause: string, { metrics }: KeeperContext): void {
   const holds = (): number => Number(hostsOfAll(state.view!).some(host => host.name === member && host.degraded?.cause === cause))
   metrics.observe('host_degraded', 'Whether a member has a slow, hanging or full disk, or a slow network', holds, {
     member,
@@ -226,7 +230,7 @@ function observeMark(state: KeeperState, member: string, cause: string, { metric
 }
 
 function publishAgain(state: KeeperState, context: KeeperContext): void {
-  if (state.unmarked !== undefined) publish(state, { ...state.unmarked, revision: nextRevision(state, context) }, context)
+  if (state.baseView !== undefined) publish(state, { ...state.baseView, revision: nextRevision(state, context) }, context)
 }
 
 function nextRevision(state: KeeperState, { incarnation }: KeeperContext): string {
@@ -306,11 +310,11 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
 }
 
 /** A subscriber that misses the news gets it when it renews its subscription. */
-function publish(state: KeeperState, unmarked: RingView, context: KeeperContext): void {
-  const marked = withMarks(withReturns(unmarked, [...state.returns.keys()]), [...state.reports.values()])
-  const view = { ...marked, ...turnedAwayOf(state.turnedAway) }
+function publish(state: KeeperState, baseView: RingView, context: KeeperContext): void {
+  const degraded = withDegradations(withReturns(baseView, [...state.returns.keys()]), [...state.reports.values()])
+  const view = { ...degraded, ...turnedAwayOf(state.turnedAway) }
   warnIfBlocked(state.view, view, context)
-  state.unmarked = unmarked
+  state.baseView = baseView
   state.view = view
   const news: RingNews = { kind: 'ring', view, table: state.table }
   dropExpired(state, context.now())

@@ -96,8 +96,8 @@ export class Eviction {
   }
 
   /**
-   * An intake that started before the token was issued belongs to a ring that the keeper already knows. A later intake invalidates
-   * the token. The stray agent sees the reply first, and ends the eviction if these records are no longer strays.
+   * A takeover that started before the token was issued belongs to a ring that the keeper already knows. A later takeover
+   * invalidates the token. The stray agent sees the reply first, and ends the eviction if these records are no longer strays.
    */
   *#checkRing(): Steps {
     const to = ringKeeperOf(this.#context.thread)

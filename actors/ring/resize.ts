@@ -13,12 +13,13 @@ export interface Replication {
 }
 
 /**
- * A change of a bucket's n. It has no leader: each host marks its own progress, and the marks travel with the bucket's properties.
+ * A change of a bucket's n. It has no leader: each host reports its own progress, and the reports travel with the bucket's
+ * properties.
  *
  *     announced   requests need a quorum for the former n and for the new one
- *     known       each host marks that none of its requests uses the former n alone
- *     filled      each host then runs the exchanges that it leads, and marks that
- *     complete    the first host that sees all these marks removes the change; surplus copies are then evicted
+ *     known       each host reports that none of its requests uses the former n alone
+ *     filled      each host then runs the exchanges that it leads, and reports that
+ *     complete    the first host that sees all these reports removes the change; surplus copies are then evicted
  *
  * @see docs/decisions/0037-changing-n.md
  */
@@ -26,14 +27,14 @@ export interface Resize {
   /** What hosts may still use, or what the latest write of a key may have used. */
   readonly former: readonly Replication[]
   /** Ascending by uid. */
-  readonly marks: readonly ResizeMark[]
+  readonly marks: readonly HostProgress[]
 }
 
 /**
- * A host knows the change. Only that host writes its mark, each time with a higher count. `filledFor` names the ring in which it
- * has completed its exchanges, see `ringNameOf`; '' if it has not.
+ * A host knows the change. Only that host writes its progress, each time with a higher count. `filledFor` names the ring in which
+ * it has completed its exchanges, see `ringNameOf`; '' if it has not.
  */
-export type ResizeMark = readonly [uid: number, count: number, filledFor: string]
+export type HostProgress = readonly [uid: number, count: number, filledFor: string]
 
 /** One for each n, highest first, with the highest quorums given for it. */
 export function united(replications: readonly Replication[]): readonly Replication[] {
@@ -53,16 +54,16 @@ export function united(replications: readonly Replication[]): readonly Replicati
  */
 export function joinResizes(a: Resize | undefined, b: Resize | undefined): Resize | undefined {
   if (a === undefined || b === undefined) return undefined
-  const marks = new Map(a.marks.map(mark => [mark[0], mark]))
+  const byHost = new Map(a.marks.map(progress => [progress[0], progress]))
   const news = b.marks.filter(([uid, count, filledFor]) => {
-    const [, knownCount = 0, knownFor = ''] = marks.get(uid) ?? []
+    const [, knownCount = 0, knownFor = ''] = byHost.get(uid) ?? []
     return count > knownCount || (count === knownCount && filledFor > knownFor)
   })
-  for (const mark of news) marks.set(mark[0], mark)
-  return news.length === 0 ? a : { former: a.former, marks: [...marks.values()].sort(([one], [other]) => one - other) }
+  for (const progress of news) byHost.set(progress[0], progress)
+  return news.length === 0 ? a : { former: a.former, marks: [...byHost.values()].sort(([one], [other]) => one - other) }
 }
 
-export function markOf({ marks }: Resize, uid: number): ResizeMark | undefined {
+export function hostProgressOf({ marks }: Resize, uid: number): HostProgress | undefined {
   return marks.find(([own]) => own === uid)
 }
 

@@ -18,7 +18,7 @@ export interface Replica {
   readonly isReachable: boolean
   /** Whether it owns the partition now. Reads and W count such replicas. */
   readonly isPresent: boolean
-  /** Whether it is not an owner, but stands in for one that is away. */
+  /** Whether it is not an owner, but a fallback for one that is down. */
   readonly isFallback: boolean
 }
 

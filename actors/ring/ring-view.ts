@@ -1,7 +1,7 @@
 import type { Address, ThreadAddress } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { DiskSize } from '../../model/load/high-water.ts'
-import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import type { Degradation } from '../../model/membership/disk-health.ts'
 import type { HostState, Standing, SuccessionNotice } from '../../model/membership/membership.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 
@@ -56,7 +56,7 @@ export interface HostView {
   /** Set from when this host hears of its clean stop until it starts again. It only changes how its absence is described. */
   readonly isStopping?: boolean
   /** Set while its disk is slow or hangs, or its network is slow. */
-  readonly degraded?: DegradedMark
+  readonly degraded?: Degradation
   /** Whether it is aside only because it is degraded. */
   readonly isBypassed?: boolean
 }

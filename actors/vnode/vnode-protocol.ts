@@ -47,7 +47,7 @@ export type VnodeMessage =
   | RepairMessage
   | FloorMessage
   | SweepMessage
-  | IntakeMessage
+  | TakeoverMessage
   | StrayMessage
   | ListStrays
   | ReadStrays
@@ -102,7 +102,7 @@ export type VnodeMessage =
        * Set if no owner can be reached, and this host is not one. It then mints the write, and keeps it as a hint for the owner
        * with this uid.
        */
-      readonly standIn?: number | undefined
+      readonly fallbackFor?: number | undefined
       /** Datacenters that must get the write too, see `owedTagOf`; undefined if there are none. */
       readonly owes?: readonly number[] | undefined
       readonly resolver: Resolver
@@ -193,7 +193,7 @@ export type VnodeReply =
   | HintReply
   | RepairReply
   | FloorReply
-  | IntakeReply
+  | TakeoverReply
   | StrayReply
   | OwedReply
   | VoteReply
@@ -333,7 +333,7 @@ export interface ParcelWanted {
 export interface PullMessage {
   readonly kind: 'pull-page'
   readonly source: Ref<VnodeMessage>
-  /** Identifies this intake, from the first page of one owner to its last. */
+  /** Identifies this takeover, from the first page of one owner to its last. */
   readonly intake: string
   /** Last key of the previous page; undefined for the first page. */
   readonly after: Key | undefined
@@ -359,7 +359,7 @@ export interface PulledPage {
 }
 
 /** Messages for taking a partition over, handled by the vnode. */
-export type IntakeMessage =
+export type TakeoverMessage =
   | PullMessage
   /** Timer of the vnode: the store may have room for the page now, or the budget allows a scan for it. */
   | { readonly kind: 'pull-again'; readonly order: PullMessage; readonly waitedMs: number }
@@ -372,7 +372,7 @@ export type IntakeMessage =
    */
   | {
       readonly kind: 'take'
-      /** Identifies this intake, from the first page of one owner to its last. */
+      /** Identifies this takeover, from the first page of one owner to its last. */
       readonly intake: string
       /** Last key of the previous page; undefined for the first page. */
       readonly after: Key | undefined
@@ -388,7 +388,7 @@ export type IntakeMessage =
     }
 
 /** Replies of a vnode that takes a partition over, handled by the transfer agent. */
-export type IntakeReply =
+export type TakeoverReply =
   | PulledPage
   /** The owner could not be reached. */
   | { readonly kind: 'pull-missed' }

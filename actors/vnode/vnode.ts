@@ -27,10 +27,10 @@ import type { ListStrays, ReadStrays, StrayMessage } from './moves/stray-protoco
 import { VnodeFloors } from './deletes/vnode-floor.ts'
 import { VnodeSweeper } from './deletes/vnode-sweeper.ts'
 import { VnodeHints } from './repair/vnode-hints.ts'
-import { VnodeIntake } from './moves/vnode-intake.ts'
+import { VnodeTakeover } from './moves/vnode-takeover.ts'
 import { takeOffer } from './moves/vnode-offer.ts'
 import { VnodeOwed } from './repair/vnode-owed.ts'
-import { futureDigest, type IntakeMessage, type VnodeMessage, type VnodeReply } from './vnode-protocol.ts'
+import { futureDigest, type TakeoverMessage, type VnodeMessage, type VnodeReply } from './vnode-protocol.ts'
 import { VnodeRecords } from './writes/vnode-records.ts'
 import { VnodeRepair } from './repair/vnode-repair.ts'
 import { markRestore } from './moves/vnode-restore.ts'
@@ -45,7 +45,7 @@ type Background =
   | RepairMessage
   | FloorMessage
   | SweepMessage
-  | IntakeMessage
+  | TakeoverMessage
   | StrayMessage
   | ListStrays
   | ReadStrays
@@ -57,7 +57,7 @@ interface VnodeState extends WritingVnode {
   readonly repair: VnodeRepair
   readonly sweeper: VnodeSweeper
   readonly tree: VnodeTree
-  readonly intake: VnodeIntake
+  readonly takeover: VnodeTakeover
   readonly strays: VnodeStrays
   readonly voter: VnodeVoter
   readonly bulk: BulkWrites
@@ -97,7 +97,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       sweeper,
       hints: new VnodeHints(partition, owed, context),
       repair: new VnodeRepair(partition, records, tree, repairNote, context),
-      intake: new VnodeIntake(partition, records, floors),
+      takeover: new VnodeTakeover(partition, records, floors),
       strays: new VnodeStrays(partition, records, floors, sweeper, owed, context),
       voter: new VnodeVoter(partition, records, floors, owed),
       owed,
@@ -161,7 +161,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   },
 
   undelivered(state, _reason, context) {
-    state.intake.missed(context)
+    state.takeover.missed(context)
   },
 
   idle: ({ unsettled, voter }) => unsettled === 0 && voter.isIdle,
@@ -204,7 +204,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'page':
     case 'failed':
     case 'take':
-      return state.intake.receive(message, context)
+      return state.takeover.receive(message, context)
     case 'list-strays':
       return listStrays(state, message, context)
     case 'read-strays':

@@ -5,7 +5,7 @@ import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { UnixTimeWarnings } from '../../model/unix-time.ts'
-import { JobIntake } from '../jobs/job-intake.ts'
+import { JobAdmission } from '../jobs/job-admission.ts'
 import { asRefusal } from '../requests/errors.ts'
 import { idSource } from '../jobs/job-records.ts'
 import { hasJobs, serveJobRequest } from '../jobs/job-service.ts'
@@ -51,7 +51,7 @@ export function jobRoutes(app: FastifyInstance, door: KeyDoor, host: () => strin
   const { core, settings } = door
   const ports = {
     core,
-    intake: new JobIntake(),
+    admission: new JobAdmission(),
     unixTimes: new UnixTimeWarnings(),
     log: door.log,
     pairBytesMax: settings.pairBytesMax,

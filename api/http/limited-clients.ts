@@ -58,7 +58,7 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     const { user } = caller.access
     const isStream = streams.has(request.routeOptions.url)
     const about = { id, bytes: lengthOf(request.headers['content-length']), deadlineMs: Number.POSITIVE_INFINITY }
-    const refusal = clients.excess(user, ip, about, nowMs) ?? (isStream ? streamFault(request, nowMs) : undefined)
+    const refusal = clients.charge(user, ip, about, nowMs) ?? (isStream ? streamFault(request, nowMs) : undefined)
     if (refusal !== undefined) {
       clients.end(id, 0)
       return refusal

@@ -1,7 +1,7 @@
 import type { QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keepTtl, noOptions } from '../../actors/coordinator/option-table.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
-import { stampIn } from '../../model/consistent/shown-value.ts'
+import { serialIn } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import { isBookkeeping } from '../../model/jobs/bookkeeping.ts'
@@ -280,7 +280,7 @@ export class JobRecords {
 }
 
 function isDecided(context: CausalContext): boolean {
-  return stampIn(context) !== 0
+  return serialIn(context) !== 0
 }
 
 function putOf(bucket: string, key: string, value: Uint8Array, mode: PutOf['mode'], ifMatch = '', isMarked = false): PutOf {

@@ -7,14 +7,14 @@ import type { Log } from '../../runtime/log.ts'
 import { asRefusal, badRequest, errorOf } from '../requests/errors.ts'
 import { valid } from '../request-members.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
-import type { IntakePorts, JobIntake } from './job-intake.ts'
+import type { AdmissionPorts, JobAdmission } from './job-admission.ts'
 import { delaysOf } from './job-options.ts'
 import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
 import { jobRequestOf, type JobWrite } from './job-request.ts'
 
 /** What a door provides for one request. */
-export interface JobServicePorts extends RecordPorts, IntakePorts {
-  readonly intake: JobIntake
+export interface JobServicePorts extends RecordPorts, AdmissionPorts {
+  readonly admission: JobAdmission
   readonly table: BucketTable
   readonly pairBytesMax: number
   readonly unixTimes: UnixTimeWarnings
@@ -26,7 +26,7 @@ export interface JobServicePorts extends RecordPorts, IntakePorts {
  * @returns the reply as JSON @throws {StoreError}
  */
 export function serveJobRequest(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
-  return ports.intake.run(body.length, ports, checkPace => serve(bucket, body, ports, checkPace))
+  return ports.admission.run(body.length, ports, checkPace => serve(bucket, body, ports, checkPace))
 }
 
 function serve(bucket: string, body: Uint8Array, ports: JobServicePorts, checkPace: () => void): Promise<string> {

@@ -50,7 +50,7 @@ export function serveBatch(state: State, incoming: Incoming, context: DoorContex
   chargeMore(state, incoming, texts.length - 1, 0, nowMs)
   for (const [index, text] of texts.entries()) {
     // The first operation was counted with the message.
-    const operation = (index === 0 ? undefined : excessOf(state, incoming, nowMs)) ?? batchOperationOf(text, terms)
+    const operation = (index === 0 ? undefined : chargeOperation(state, incoming, nowMs)) ?? batchOperationOf(text, terms)
     const take = (outcome: StoreReply, now: DoorContext): void => {
       addOutcome(results, index, operation as BatchOperation, outcome, now)
       if (results.isComplete) answer(state, incoming, results, batch, now)
@@ -116,7 +116,7 @@ function batchOf({ args }: State, { about, headers: sent, data }: Incoming): Bat
 }
 
 /** Each operation counts towards the rate limit of its client. */
-function excessOf(state: State, { subject, reply }: Incoming, nowMs: number): Fault | undefined {
+function chargeOperation(state: State, { subject, reply }: Incoming, nowMs: number): Fault | undefined {
   const { limits: clientLimits } = state.args
-  return clientLimits.isAny ? clientLimits.excessOfMore(userBehind(state, subject, reply), processInbox(reply), nowMs) : undefined
+  return clientLimits.isAny ? clientLimits.chargeMore(userBehind(state, subject, reply), processInbox(reply), nowMs) : undefined
 }

@@ -138,7 +138,7 @@ export class ClientDoor implements Receiver {
       return
     }
     const access = this.#accessOfSender()
-    const excess = this.limits.isAny ? this.#excess(message, replyTo, access?.user) : undefined
+    const excess = this.limits.isAny ? this.#charge(message, replyTo, access?.user) : undefined
     if (excess !== undefined) return this.#refuse(replyTo, excess)
     const request = clientRequestOf(message, this.#pairBytesMax)
     if (isFault(request)) return this.#refuse(replyTo, request)
@@ -212,16 +212,16 @@ export class ClientDoor implements Receiver {
   }
 
   /** Checked before the message is decoded. A list counts when its requests are delivered one by one. */
-  #excess(message: Message, replyTo: Ref, user: string | undefined): Fault | undefined {
+  #charge(message: Message, replyTo: Ref, user: string | undefined): Fault | undefined {
     const { kind, value } = message as Message & { readonly value?: unknown }
     if (kind === 'peek-list') return undefined
     const nowMs = this.#options.now()
     const place = threadOf(replyTo.address)
     // A host check gets no reply of its own: it is answered under the number of its put.
-    if (kind === 'host-check') return this.limits.excessOfMore(user, place, nowMs)
+    if (kind === 'host-check') return this.limits.chargeMore(user, place, nowMs)
     const bytes = value instanceof Uint8Array ? value.length : 0
     const about = { id: idOf(replyTo), bytes, deadlineMs: nowMs + limits.requestTimeoutMsDefault }
-    return this.limits.excess(user, place, about, nowMs)
+    return this.limits.charge(user, place, about, nowMs)
   }
 
   #refuse(to: Ref, why: Fault): void {

@@ -4,7 +4,7 @@ import { type Fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { Admission } from '../../model/load/admission.ts'
 import type { CallerQueue } from '../../model/load/fair-queue.ts'
-import { placesOf } from '../../model/load/intake-limit.ts'
+import { placesOf } from '../../model/load/in-flight-limit.ts'
 import { serveBatch } from './batch-requests.ts'
 import { takePull } from './change-requests.ts'
 import type { Incoming } from './connection.ts'
@@ -41,13 +41,13 @@ export function arrivedAt({ admitted, waiting }: State): number {
   return admitted.length + waiting.size
 }
 
-/** Checked on arrival. @returns the reason for a refusal; undefined to continue */
-export function excess(state: State, incoming: Incoming): Fault | undefined {
+/** Counts a request against the limits when it arrives. @returns the reason for a refusal; undefined to continue */
+export function screenArrival(state: State, incoming: Incoming): Fault | undefined {
   const { subject, about, reply, data, startedMs: nowMs } = incoming
   const { waiting, args } = state
   if (args.limits.isAny) {
     const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
-    const why = args.limits.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
+    const why = args.limits.charge(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
     if (why !== undefined) return why
   }
   if (about === undefined) return state.admitted.length < requestsMax ? undefined : shed(state, doorIsFull, nowMs)
@@ -57,20 +57,21 @@ export function excess(state: State, incoming: Incoming): Fault | undefined {
   if (arrivedAt(state) + state.pending.size >= requestsMax + (isReserveOpen ? reserve.requests : 0))
     return shed(state, doorIsFull, nowMs)
   if (waiting.bytes >= waitingBytesMax + (isReserveOpen ? reserve.bytes : 0)) return shed(state, overloaded, nowMs)
-  const isFull = waiting.size >= state.intake.limit && waiting.isLong(caller) && admissionOf(state, caller).refusesMore(nowMs)
+  const isFull =
+    waiting.size >= state.inFlightLimit.limit && waiting.isLong(caller) && admissionOf(state, caller).refuseIfAlert(nowMs)
   return isFull ? shed(state, overloaded, nowMs) : undefined
 }
 
 /** The usual case: nothing waits or is slow, and the request takes one place that is free. Its caller does not matter then. */
 function findsRoom(state: State, { about, data, startedMs }: Incoming): boolean {
-  const { admitted, waiting, intake, pending } = state
+  const { admitted, waiting, inFlightLimit, pending } = state
   if (waiting.size > 0 || admitted.length >= listMax || admitted.length + pending.size >= requestsMax) return false
   if (isStrained(state, startedMs)) return false
   const takesOnePlace = about!.operation !== 'batch' && about!.operation !== 'jobs' && placesOf(data.length) === 1
-  return takesOnePlace && admitted.length + inFlightOf(state) < intake.limit
+  return takesOnePlace && admitted.length + inFlightOf(state) < inFlightLimit.limit
 }
 
-/** @param incoming has passed `excess`, which looks up the caller of each request that has to wait */
+/** @param incoming has passed `screenArrival`, which looks up the caller of each request that has to wait */
 export function enqueue(state: State, incoming: Incoming, context: DoorContext): void {
   const { caller, data } = incoming
   if (caller === undefined) state.admitted.push(incoming)
@@ -97,7 +98,7 @@ export function serveArrived(state: State, context: DoorContext): void {
   while (waiting.size > 0 && started < listMax) {
     const caller = waiting.next(!canServeAll(state, patienceMs, nowMs))!
     if (refuseFirst(state, caller, nowMs, context)) continue
-    if (inFlightOf(state) >= state.intake.limitAt(nowMs, waiting.oldest!.startedMs)) break
+    if (inFlightOf(state) >= state.inFlightLimit.limitAt(nowMs, waiting.oldest!.startedMs)) break
     const incoming = waiting.take(caller)
     // It may have arrived as a stranger's request.
     incoming.caller = caller
@@ -142,11 +143,11 @@ function mayWait(state: State, caller: CallerQueue<Incoming>, nowMs: number): bo
   const admission = admissionOf(state, caller)
   const waitedMs = nowMs - incoming.startedMs
   // The request's own timeout matters only in a long burst.
-  if (waitedMs < limits.admissionTargetMs || admission.isAlert(nowMs)) return admission.takes(waitedMs, nowMs)
+  if (waitedMs < limits.admissionTargetMs || admission.isAlert(nowMs)) return admission.admit(waitedMs, nowMs)
   const leftMs = timeoutMsOf(state, incoming) - waitedMs
   // A burst may wait for half of its timeout. The time in which other callers passed it is added, up to another quarter.
   const passedMs = waitedMs * state.waiting.passedShare(caller)
-  return admission.takes(waitedMs, nowMs, leftMs + 2 * Math.min(passedMs, leftMs))
+  return admission.admit(waitedMs, nowMs, leftMs + 2 * Math.min(passedMs, leftMs))
 }
 
 function admissionOf(state: State, caller: CallerQueue<Incoming>): Admission {

@@ -8,7 +8,7 @@ import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { placesOf } from '../../model/load/intake-limit.ts'
+import { placesOf } from '../../model/load/in-flight-limit.ts'
 import {
   causeOfRefusal,
   causeOfUndelivered,
@@ -37,7 +37,7 @@ const tickMs = 50
 /** Extra time in which the coordinator's own reply can arrive after the deadline. */
 const graceMs = 200
 
-/** The requests that count against the door's intake. */
+/** The requests that count against the door's in-flight limit. */
 export function inFlightOf({ countsSizes, places, pending, stuck, jobSteps }: State): number {
   return (countsSizes ? places : pending.size - stuck) + jobSteps.size
 }
@@ -258,7 +258,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   }
   const nowMs = context.recently()
   pending.coordinator.took(nowMs - pending.attemptMs, nowMs)
-  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs, state.countsSizes ? pending.places : 1)
+  state.inFlightLimit.answered(nowMs - pending.sentMs, pending.ahead, nowMs, state.countsSizes ? pending.places : 1)
   state.retries.succeeded()
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
@@ -355,7 +355,7 @@ export function clientOf({ args }: State, reply: string): LoadCount {
 export function tick(state: State, context: DoorContext): void {
   const latestMs = context.now() - graceMs
   const slowBeforeMs = context.now() - limits.admissionTargetMs
-  const stuckBeforeMs = context.now() - state.intake.stuckMs
+  const stuckBeforeMs = context.now() - state.inFlightLimit.stuckMs
   for (const pending of state.pending.values()) {
     const { coordinator } = pending
     if (pending.sentMs < slowBeforeMs) state.slowMs = context.recently()

@@ -2,7 +2,7 @@ import type { Got, QuorumOptions, StoreReply, Written } from '../../actors/coord
 import { jobRanges } from '../../model/access/access.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { errorOf, StoreError } from '../requests/errors.ts'
-import { tooManyJobRequests } from '../jobs/job-intake.ts'
+import { tooManyJobRequests } from '../jobs/job-admission.ts'
 import { idSource } from '../jobs/job-records.ts'
 import { type JobServicePorts, serveJobRequest } from '../jobs/job-service.ts'
 import { jsonType } from '../json-value.ts'
@@ -87,7 +87,7 @@ function portsOf(state: State, incoming: Incoming, given: Given, context: DoorCo
       put: (put, options, timeoutMs) => send<Written>({ kind: 'put', ...put }, options, timeoutMs),
       delete: (del, options, timeoutMs) => send<Written>({ kind: 'delete', ...del }, options, timeoutMs)
     },
-    intake: state.jobIntake,
+    admission: state.jobAdmission,
     unixTimes: state.unixTimes,
     log: context.log,
     table: state.table,

@@ -10,7 +10,7 @@ import { Admission, admissionTerms } from '../../model/load/admission.ts'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { Callers } from '../../model/load/callers.ts'
 import { CallerQueue, FairQueue } from '../../model/load/fair-queue.ts'
-import { IntakeLimit } from '../../model/load/intake-limit.ts'
+import { InFlightLimit } from '../../model/load/in-flight-limit.ts'
 import { RetryBudget } from '../../model/load/retry-budget.ts'
 import { WriteOrder } from '../../model/load/write-order.ts'
 import type { Fault } from '../../model/fault.ts'
@@ -22,7 +22,7 @@ import type { Counter } from '../../runtime/metrics/metrics.ts'
 import type { ClientLimits } from '../client-limits.ts'
 import type { CoordinatorHandle, Routes } from '../requests/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
-import { JobIntake } from '../jobs/job-intake.ts'
+import { JobAdmission } from '../jobs/job-admission.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import { enteredRequests } from '../entered-requests.ts'
 import type { DoorConnection, Incoming } from './connection.ts'
@@ -86,7 +86,7 @@ export interface Pending {
   /** When the door let it in, and how many were in flight then. */
   readonly sentMs: number
   readonly ahead: number
-  /** As how many requests it counts against the intake, unless it is stuck: see `IntakeLimit.stuckMs`. */
+  /** As how many requests it counts against the in-flight limit, unless it is stuck: see `InFlightLimit.stuckMs`. */
   readonly places: number
   isStuck: boolean
   /** Of its key on the ring. */
@@ -116,10 +116,10 @@ export interface State {
   readonly pending: IdTable<Pending>
   /** Requests for changes that wait, by correlation number. */
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
-  /** Number of requests for jobs that wait or run, and their next steps, which count against the intake. */
+  /** Number of requests for jobs that wait or run, and their next steps, which count against the in-flight limit. */
   jobRequests: number
   readonly jobSteps: Map<number, () => void>
-  readonly jobIntake: JobIntake
+  readonly jobAdmission: JobAdmission
   /** For the delays of jobs. The coordinator checks a `ttl`. */
   readonly unixTimes: UnixTimeWarnings
   /** Undefined until the first request for jobs. */
@@ -127,10 +127,10 @@ export interface State {
   /** Admit requests by how long they have waited at the door. Quiet callers are refused only if their own requests pile up. */
   readonly admission: Admission
   readonly quietAdmission: Admission
-  readonly intake: IntakeLimit
+  readonly inFlightLimit: InFlightLimit
   /** Number of pending requests that are stuck. */
   stuck: number
-  /** Whether `places` counts against the intake, instead of the number of requests. */
+  /** Whether `places` counts against the in-flight limit, instead of the number of requests. */
   countsSizes: boolean
   /** The `places` of all pending requests that are not stuck. */
   places: number
@@ -191,12 +191,12 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     pulls: new Map(),
     jobRequests: 0,
     jobSteps: new Map(),
-    jobIntake: new JobIntake(),
+    jobAdmission: new JobAdmission(),
     unixTimes: new UnixTimeWarnings(),
     newJobId: undefined,
     admission: new Admission({ ...admissionTerms, alertMs }),
     quietAdmission: new Admission({ ...admissionTerms, alertMs }),
-    intake: new IntakeLimit(),
+    inFlightLimit: new InFlightLimit(),
     stuck: 0,
     countsSizes: false,
     places: 0,

@@ -9,7 +9,7 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import { headersOf } from './connection.ts'
 import { pullMissed, pullReplied } from './change-requests.ts'
-import { arrivedAt, enqueue, excess, refuseOverdue, requestsMax, serveArrived, wake } from './door-queue.ts'
+import { arrivedAt, enqueue, refuseOverdue, requestsMax, screenArrival, serveArrived, wake } from './door-queue.ts'
 import { clientOf, lost, missed, publish, resume, refuse, replied, tick } from './door-requests.ts'
 import { Routes } from '../requests/routes.ts'
 import { runJobStep } from './job-requests.ts'
@@ -112,7 +112,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   summary: state => ({
     pending: state.pending.size,
     queued: arrivedAt(state),
-    limit: Math.round(state.intake.limit),
+    limit: Math.round(state.inFlightLimit.limit),
     epoch: state.routes?.view.epoch ?? null
   })
 }
@@ -149,7 +149,7 @@ function subscribe(state: State, context: DoorContext): void {
     }
     clientOf(state, reply).add(1, data.length)
     state.entered.add()
-    const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)
+    const why = screenArrival(state, incoming) ?? (isMalformed ? sent : undefined)
     if (why !== undefined) refuse(state, incoming, why, context)
     else enqueue(state, incoming, context)
   }

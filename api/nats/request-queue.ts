@@ -17,7 +17,7 @@ import type { Silences } from '../late/silences.ts'
  * requests by subscription, and a frozen host keeps its own. Higher: the frozen host gets a smaller share, but each request costs
  * the server a little more.
  */
-export const standInShares = 32
+export const substituteShares = 32
 
 /** A thread reports progress to its relay after this many requests, or bytes of them. */
 const reportRequests = 512
@@ -56,7 +56,7 @@ export class RequestQueue {
   readonly #options: RequestQueueOptions
   /** Subscriptions by the first tokens of their subjects. */
   readonly #standing = new Map<string, HostSubscription[]>()
-  readonly #standIns = new Map<string, HostSubscription[]>()
+  readonly #substitutes = new Map<string, HostSubscription[]>()
   #presence: HostSubscription | undefined
   /** Whether a relay has asked for its presence. Hosts on an operator's servers have none. */
   #hasRelay = false
@@ -90,23 +90,23 @@ export class RequestQueue {
     })
     const away = hosts.filter(each => each.name !== host && !isReachable(each))
     const names = new Set(away.length === 0 ? [] : [requestPrefix, ...away.map(each => ownRequests(requestPrefix, each.name))])
-    for (const [name, subscriptions] of this.#standIns) {
+    for (const [name, subscriptions] of this.#substitutes) {
       if (names.has(name)) continue
-      this.#standIns.delete(name)
+      this.#substitutes.delete(name)
       void drained(subscriptions)
     }
-    const shares = Math.ceil(standInShares / Math.max(1, hosts.length - away.length))
-    if (away.length > 0) this.#standIn(requestPrefix, shares)
-    for (const { name } of away) this.#standIn(ownRequests(requestPrefix, name), shares, name)
+    const shares = Math.ceil(substituteShares / Math.max(1, hosts.length - away.length))
+    if (away.length > 0) this.#substitute(requestPrefix, shares)
+    for (const { name } of away) this.#substitute(ownRequests(requestPrefix, name), shares, name)
   }
 
   /** If the absent host's server is frozen, its old requests are left to that host, which alone knows when the silence began. */
-  #standIn(name: string, shares: number, absent?: string): void {
-    if (this.#standIns.has(name)) return
+  #substitute(name: string, shares: number, absent?: string): void {
+    if (this.#substitutes.has(name)) return
     const subscriptions: HostSubscription[] = []
-    this.#standIns.set(name, subscriptions)
+    this.#substitutes.set(name, subscriptions)
     const subscribe = (): void => {
-      if (this.#isEnding || this.#standIns.get(name) !== subscriptions) return
+      if (this.#isEnding || this.#substitutes.get(name) !== subscriptions) return
       while (subscriptions.length < shares) subscriptions.push(this.#subscribe(name, absent))
     }
     const emptied = absent === undefined ? undefined : this.#options.silences?.emptied(absent)
@@ -126,7 +126,7 @@ export class RequestQueue {
   }
 
   #all(): HostSubscription[] {
-    const all = [...this.#standing.values(), ...this.#standIns.values()].flat()
+    const all = [...this.#standing.values(), ...this.#substitutes.values()].flat()
     return this.#presence === undefined ? all : [this.#presence, ...all]
   }
 

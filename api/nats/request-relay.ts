@@ -18,7 +18,7 @@ import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import { headersOf, heldHeader } from './connection.ts'
 import { faultReply, sendReply } from './kv-reply.ts'
-import { standInShares } from './request-queue.ts'
+import { substituteShares } from './request-queue.ts'
 import type { Pulse } from '../late/pulse.ts'
 
 export interface RequestRelayOptions {
@@ -143,7 +143,7 @@ export class RequestRelay {
     }
     // A thread that hangs keeps its subscription. The relay subscribes many times, which leaves that thread a small share.
     this.#subscriptions = kinds.flatMap(kind =>
-      Array.from({ length: standInShares }, () =>
+      Array.from({ length: substituteShares }, () =>
         connection.subscribe(requestWildcard(own, kind), { queue: requestGroup(cluster, requestPrefix, kind), callback })
       )
     )

@@ -3,7 +3,7 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
 import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
-import { stampsId } from '../../model/consistent/shown-value.ts'
+import { serialsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { bucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -488,7 +488,7 @@ export class Attempts {
   #replied(request: Request, reply: Got | Written, nowMs: number): void {
     if (reply.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
     // Only the contexts of consistent buckets have this vnode id.
-    if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
+    if (reply.kind === 'written' && reply.context.vector[0] === serialsId) this.#learnVoted(request)
     const { coordinator, sentMs } = request
     if (coordinator !== undefined) {
       coordinator.took(nowMs - sentMs, nowMs)

@@ -195,13 +195,13 @@ export class CoordinatorHandle {
     return isDownForGood || isLost(this.goneMs, sentMs, nowMs)
   }
 
-  /** Like `takes`, for a request that any owner could serve. */
-  takesShare(nowMs: number): boolean {
-    return (this.start?.takes(nowMs) ?? true) && this.takes(nowMs)
+  /** Like `admit`, for a request that any owner could serve. */
+  admitShare(nowMs: number): boolean {
+    return (this.start?.admit(nowMs) ?? true) && this.admit(nowMs)
   }
 
-  /** Whether to send it a request. After its penalty a single request tries it; the others avoid it until it has answered. */
-  takes(nowMs: number): boolean {
+  /** Decides whether it gets a request. After its penalty one request tries it; the others avoid it until it has answered. */
+  admit(nowMs: number): boolean {
     if (!this.reachable) return false
     if (this.avoidedUntilMs === 0) return true
     if (this.avoidedUntilMs > nowMs) return false
@@ -358,18 +358,18 @@ export class Routes {
     if (!inOrder) {
       if (this.#preferredHost !== undefined) {
         for (const owner of owners)
-          if (owner.host === this.#preferredHost && owner !== failed && !owner.isBypassed && owner.takes(nowMs)) return owner
+          if (owner.host === this.#preferredHost && owner !== failed && !owner.isBypassed && owner.admit(nowMs)) return owner
       }
       slowMs = slowMsAmong(owners, nowMs)
       const near = this.#ownerInZone(owners, Number.isFinite(flush) ? flush : 0, slowMs, nowMs, failed)
       if (near !== undefined) return near
       backlogMax = backlogMaxAmong(owners)
       const contact = this.#contactAt(position, slowMs, backlogMax, nowMs, failed)
-      if (contact?.hasRoom(flush) === true && contact.takesShare(nowMs)) return contact
+      if (contact?.hasRoom(flush) === true && contact.admitShare(nowMs)) return contact
       for (const owner of owners)
-        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takesShare(nowMs))
+        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.admitShare(nowMs))
           return owner
-      if (contact?.isFull(flush) === false && contact.takesShare(nowMs)) return contact
+      if (contact?.isFull(flush) === false && contact.admitShare(nowMs)) return contact
       this.#turn = (this.#turn + 1) & 0xffff
       turn = this.#turn
     }
@@ -378,7 +378,7 @@ export class Routes {
       if (
         owner !== failed &&
         owner.isQuick(slowMs, nowMs, backlogMax) &&
-        (inOrder ? owner.takes(nowMs) : owner.takesShare(nowMs))
+        (inOrder ? owner.admit(nowMs) : owner.admitShare(nowMs))
       )
         return owner
     }
@@ -387,7 +387,7 @@ export class Routes {
       const owner = owners[(turn + step) % count]!
       if (owner !== failed && owner.isInGoodStanding && (step >= count || owner.start?.isOver(nowMs) !== false)) return owner
     }
-    for (const owner of owners) if (owner !== failed && owner.takes(nowMs)) return owner
+    for (const owner of owners) if (owner !== failed && owner.admit(nowMs)) return owner
     for (const owner of owners) if (owner !== failed && owner.reachable) return owner
     const last =
       this.#anyOther(partitionOf(position, this.view.partitions), owners, failed) ??
@@ -415,7 +415,7 @@ export class Routes {
         const owner = owners[(sinceFlush + step) % owners.length]!
         const ownRank = !owner.isQuick(slowMs, nowMs) ? 3 : owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
         if (ownRank > rank || !owner.isInGoodStanding || chosen.includes(owner)) continue
-        if ((rank === 3 || owner.takesShare(nowMs)) && chosen.push(owner) === count) return chosen
+        if ((rank === 3 || owner.admitShare(nowMs)) && chosen.push(owner) === count) return chosen
       }
     return undefined
   }
@@ -460,7 +460,7 @@ export class Routes {
     for (let step = 0; step < owners.length; step += 1) {
       const owner = owners[(turn + step) % owners.length]!
       if (owner.zone !== this.#zone || owner === failed || !owner.isInGoodStanding) continue
-      if (owner.isQuick(slowMs + zoneAllowanceMs, nowMs) && owner.takesShare(nowMs)) return owner
+      if (owner.isQuick(slowMs + zoneAllowanceMs, nowMs) && owner.admitShare(nowMs)) return owner
     }
     return undefined
   }

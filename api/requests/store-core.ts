@@ -426,12 +426,19 @@ export class StoreCore implements Receiver {
     const { inFlight, reads, writes } = this.#attempts
     const calls = reads.requests + writes.requests
     if (window !== undefined)
-      return this.#excess(calls, this.requestsMax, 'requests') ?? this.#excess(window.bytes, limits.clientCallBytesMax, 'bytes')
+      return (
+        this.#refuseAtLimit(calls, this.requestsMax, 'requests') ??
+        this.#refuseAtLimit(window.bytes, limits.clientCallBytesMax, 'bytes')
+      )
     // A program's locks, leases and feeds are counted apart from its calls, so that no burst keeps them from being renewed.
-    return this.#excess(inFlight.size - calls, this.#waitsForRoom ? limits.clientRequestsMax : this.requestsMax, 'requests')
+    return this.#refuseAtLimit(
+      inFlight.size - calls,
+      this.#waitsForRoom ? limits.clientRequestsMax : this.requestsMax,
+      'requests'
+    )
   }
 
-  #excess(size: number, limit: number, unit: string): StoreError | undefined {
+  #refuseAtLimit(size: number, limit: number, unit: string): StoreError | undefined {
     if (size < limit) return undefined
     this.#attempts.figures.refused += 1
     const detail = `${size} ${unit} are in flight, over the limit of ${limit}: wait for some to complete`

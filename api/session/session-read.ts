@@ -8,7 +8,7 @@ import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { anyOwner, hostNumber, type Keeper, markOf, quorum, type SeenKey, type Session } from '../../model/session/session.ts'
 import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { type Dot, epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
+import { type Dot, epochOf, fallbackEpochs, uidOf } from '../../model/versions/version-vector.ts'
 
 /** Pause before the owners are asked again, in milliseconds. It doubles each time. */
 const pauseMsMin = 50
@@ -138,10 +138,10 @@ export class SessionRead {
   #wasPurged({ vnode }: Dot, { host, isAway, datacenter }: SeenKey, { siblings }: Got): boolean {
     const { hosts, others = [], lost = 0 } = this.#view
     if (isAway) return false
-    const isByStandIn = isFromStandIn({ vnode })
-    const isByOwner = !isByStandIn && hosts.some(({ uid }) => uid === uidOf(vnode))
+    const isByFallback = isFromFallback({ vnode })
+    const isByOwner = !isByFallback && hosts.some(({ uid }) => uid === uidOf(vnode))
     // It may still be on its way. Even an owner here that wrote it may have lost it in a power cut, after sending it abroad.
-    const mayArrive = others.length > 0 || (isByStandIn && datacenter !== undefined)
+    const mayArrive = others.length > 0 || (isByFallback && datacenter !== undefined)
     if (mayArrive && datacenter !== this.#datacenter) return isByOwner && siblings.length === 0
     if (isByOwner) return true
     // If its only copy was lost with a host, the others may have the value that it replaced.
@@ -149,10 +149,10 @@ export class SessionRead {
     return !mayBeLost || siblings.length === 0
   }
 
-  /** Whether a stand-in or another datacenter has written the version. */
+  /** Whether a fallback or another datacenter has written the version. */
   #isFromOutsider(dot: Dot): boolean {
     const { hosts, others } = this.#view
-    return isFromStandIn(dot) || (others !== undefined && !hosts.some(({ uid }) => uid === uidOf(dot.vnode)))
+    return isFromFallback(dot) || (others !== undefined && !hosts.some(({ uid }) => uid === uidOf(dot.vnode)))
   }
 
   get #hasAllDots(): boolean {
@@ -192,8 +192,8 @@ export class SessionRead {
   }
 
   #keeperOf({ receipt, differed, strength }: Got, { versions }: Siblings): Keeper {
-    const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromStandIn)
-    // A stand-in, or another datacenter, may have contributed versions that no owner here has.
+    const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromFallback)
+    // A fallback, or another datacenter, may have contributed versions that no owner here has.
     const isLocal = !versions.some(dot => this.#isFromOutsider(dot))
     const isFromOwners =
       (isLocal || (receipt?.acks.every(isOwner) ?? strength === 'strong')) && this.options.level !== 'each_quorum'
@@ -241,11 +241,11 @@ function isOwner({ role }: Receipt['acks'][number]): boolean {
 function writerOf(versions: Siblings['versions'], owners: readonly Owner[]): number {
   const uids = new Set(versions.map(({ vnode }) => uidOf(vnode)))
   const [uid] = uids
-  const isKnown = uids.size === 1 && !versions.some(isFromStandIn) && owners.some(owner => owner.uid === uid)
+  const isKnown = uids.size === 1 && !versions.some(isFromFallback) && owners.some(owner => owner.uid === uid)
   return isKnown && uid !== undefined ? hostNumber(uid) : anyOwner
 }
 
-/** Whether the version was written by a host that stood in for all owners. */
-function isFromStandIn({ vnode }: { readonly vnode: number }): boolean {
-  return epochOf(vnode) >= standInEpochs
+/** Whether the version was written by a fallback for all owners. */
+function isFromFallback({ vnode }: { readonly vnode: number }): boolean {
+  return epochOf(vnode) >= fallbackEpochs
 }

@@ -17,7 +17,7 @@ import {
   type TableKey,
   tablePrefix
 } from '../../storage/table/table.ts'
-import { ensureStamp, isStamp, SummaryWriter } from '../../storage/table/table-summaries.ts'
+import { ensureSummarySeed, isSeedFile, SummaryWriter } from '../../storage/table/table-summaries.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 
 export const partitions = 8
@@ -47,7 +47,7 @@ export async function fillTables(
   const first = directories[0]!
   const table = openTableForWriting(first)
   const spacers = new Spacers(table)
-  const summaries = new SummaryWriter(ensureStamp(first), plainFormat)
+  const summaries = new SummaryWriter(ensureSummarySeed(first), plainFormat)
   let counter = 0
   for (const [partition, ofPartition] of groupedBy(names, partitionOfName)) {
     const keys = ofPartition.map(name => keyOfText(bucketName, name))
@@ -78,13 +78,13 @@ function packedRecord(partition: number, key: Key, counter: number, value: Uint8
   return packed
 }
 
-/** The stamp goes with the table, so that its summaries stay valid. */
+/** The seed file goes with the table, so that its summaries stay valid. */
 async function copyTable(from: string, to: string): Promise<void> {
   copyFileSync(rootFile(from).data, rootFile(to).data)
   await flushFile(rootFile(to).data)
   const [source, target] = [logDirectory(from), logDirectory(to)]
-  for (const stamp of readdirSync(target).filter(isStamp)) rmSync(join(target, stamp))
-  for (const stamp of readdirSync(source).filter(isStamp)) copyFileSync(join(source, stamp), join(target, stamp))
+  for (const file of readdirSync(target).filter(isSeedFile)) rmSync(join(target, file))
+  for (const file of readdirSync(source).filter(isSeedFile)) copyFileSync(join(source, file), join(target, file))
 }
 
 export async function withTables<T>(directories: readonly string[], read: (tables: Table[]) => T | Promise<T>): Promise<T> {

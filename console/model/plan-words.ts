@@ -111,7 +111,7 @@ export function joinEstimate(
   const all = [...owners, { name: '', weight, zone }]
   const fair = Math.round(fairShares(all, partitions, replicas).at(-1)!)
   const total = partitions * Math.min(replicas, all.length)
-  // Teams across zones keep close to the fair shares. Only equal hosts without zones form teams within one: see `markFor`.
+  // Teams across zones keep close to the fair shares. Only equal hosts without zones form teams within one: see `teamingFor`.
   const areAlike = (owners.length > replicas ? owners : all).every(
     host => host.zone === unnamedZone && host.weight === first.weight
   )

@@ -7,7 +7,7 @@ import { isGone, type Member } from '../../model/membership/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/directory/durable-file.ts'
 import { identityIn, type IdentityTerms, otherHostOf } from '../../storage/directory/host-identity.ts'
-import { hasMark } from '../../storage/directory/table-marks.ts'
+import { hasTableFlag } from '../../storage/directory/table-flags.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { hasParts } from '../../storage/table/table.ts'
@@ -29,7 +29,7 @@ const dividedVersion = 4
 function versionFor({ cluster }: ClusterState, directory: string): number {
   if (hasParts(directory)) return dividedVersion
   if (cluster.placement === 'teams') return teamsVersion
-  return hasMark(directory, 'packed') ? packedVersion : formatVersion
+  return hasTableFlag(directory, 'packed') ? packedVersion : formatVersion
 }
 
 /**

@@ -2,9 +2,9 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TableStall } from '../../model/machine-facts.ts'
 import type { HeldDirectory } from '../../storage/directory/held-directory.ts'
-import { markFile } from '../../storage/directory/table-marks.ts'
+import { tableFlagFile } from '../../storage/directory/table-flags.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
-import { isStamp } from '../../storage/table/table-summaries.ts'
+import { isSeedFile } from '../../storage/table/table-summaries.ts'
 import { logDirectory } from '../../storage/table/table.ts'
 import { nameFile } from '../configuration/configuration.ts'
 import { keepFiles } from './kept-files.ts'
@@ -16,15 +16,15 @@ export class HostFiles {
   readonly #stopKeeping: () => void
 
   constructor(data: string, held: HeldDirectory, options: TableWatchOptions) {
-    const stamps = readdirSync(logDirectory(data)).filter(isStamp)
+    const seedFiles = readdirSync(logDirectory(data)).filter(isSeedFile)
     const paths = [
       stateFile(data, 'identity'),
       stateFile(data, 'record-keys'),
       join(data, nameFile),
-      markFile(data, 'packs'),
-      markFile(data, 'packed'),
-      markFile(data, 'divides'),
-      ...stamps.map(file => join(logDirectory(data), file))
+      tableFlagFile(data, 'packs'),
+      tableFlagFile(data, 'packed'),
+      tableFlagFile(data, 'divides'),
+      ...seedFiles.map(file => join(logDirectory(data), file))
     ]
     held.pin(options.table)
     this.#stopKeeping = keepFiles(held, paths, options.log, options.metrics)

@@ -6,7 +6,7 @@ import type { Log } from '../../runtime/log.ts'
 import { errorOf } from '../../runtime/supervision/crash.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
 import { backoffMs } from '../../model/backoff.ts'
-import { hasMark } from '../../storage/directory/table-marks.ts'
+import { hasTableFlag } from '../../storage/directory/table-flags.ts'
 import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { roomForCopy } from '../../storage/table/compaction.ts'
 import type { FileSizes } from '../../storage/table/written-table.ts'
@@ -70,7 +70,7 @@ export class TableUpkeep {
     const { space, directory, memoryBytes, divideBytes } = this.#parts
     if (space.partSizes.length > 0 || space.isBusy) return undefined
     if (this.#obstacle !== undefined) return { why: this.#obstacle }
-    return space.tableBytes > Math.max(memoryBytes, divideBytes) && !hasMark(directory, 'divides') ? {} : undefined
+    return space.tableBytes > Math.max(memoryBytes, divideBytes) && !hasTableFlag(directory, 'divides') ? {} : undefined
   }
 
   close(): void {
@@ -103,7 +103,7 @@ export class TableUpkeep {
   async #divide(): Promise<boolean> {
     const { space, directory, divideBytes, memoryBytes, log } = this.#parts
     const bytesMax = divideBytes || Math.max(dividedAt.bytesMin, memoryBytes * dividedAt.memoryShare)
-    if (this.#expectedBytes() < bytesMax || !hasMark(directory, 'divides')) {
+    if (this.#expectedBytes() < bytesMax || !hasTableFlag(directory, 'divides')) {
       this.#obstacle = undefined
       return true
     }

@@ -2,7 +2,7 @@ import { requestCost } from '../capacity/request-cost.ts'
 import { limits } from '../limits.ts'
 import type { Member } from '../membership/membership.ts'
 import type { RingOptions } from '../ring/ring.ts'
-import { markIn, rowsUnder, seated } from '../ring/teams.ts'
+import { teamingIn, rowsUnder, seated } from '../ring/teams.ts'
 import { inOrder } from './host-order.ts'
 import { burdenOf, type KnownLayouts, type Layout, layoutOf } from './layout.ts'
 import { type AutoscaleTargets, effectOf, highestOf, type LoadedHost, peakOf, type Use, usesOf } from './pressure.ts'
@@ -165,8 +165,8 @@ function leaversInOrder({ members, shape }: Situation): readonly Member[] {
 
 /** A label for a host's team, and the first row of its seat. If the ring has no teams, all hosts get the same. */
 function teamOf({ zone, seat }: Member, members: readonly Member[], { placement }: RingOptions): { team: string; row: number } {
-  const mark = placement === 'teams' ? markIn(members, zone) : 'spread'
-  if (mark === 'spread' || seat === undefined) return { team: '', row: 0 }
-  const row = rowsUnder(mark, seat).first
-  return { team: mark === 'within' ? `${row} ${zone}` : `${row}`, row }
+  const teaming = placement === 'teams' ? teamingIn(members, zone) : 'spread'
+  if (teaming === 'spread' || seat === undefined) return { team: '', row: 0 }
+  const row = rowsUnder(teaming, seat).first
+  return { team: teaming === 'within' ? `${row} ${zone}` : `${row}`, row }
 }

@@ -1,5 +1,5 @@
 import type { Sibling } from '../versions/siblings.ts'
-import { shownStampOf } from './shown-value.ts'
+import { shownSerialOf } from './shown-value.ts'
 
 /*
  * The value of a lock names its claim. In an embedded store it also names the opening of the store, with which its holder ends.
@@ -28,8 +28,8 @@ export function hasEnded(holder: Uint8Array, opening: string | undefined): boole
 }
 
 /**
- * The content type of a lock's value. Each renewal replaces the stamp that gave the holder its fence, so it names that fence for the
- * list of locks. No decision depends on it.
+ * The content type of a lock's value. Each renewal replaces the serial that gave the holder its fence, so it names that fence for
+ * the list of locks. No decision depends on it.
  * @param fence undefined until the lock is held
  */
 export function holderType(fence: number | undefined): string {
@@ -44,5 +44,5 @@ export function withoutFence(contentType: string): string {
 /** The fence that a renewal names, or else that of the latest write. A holder cannot have a higher one than that. */
 export function fenceOf(lock: Pick<Sibling, 'contentType' | 'modifiedMs'>): number {
   const [, named] = /;\s*fence=([1-9]\d*)\s*(?:;|$)/.exec(lock.contentType) ?? []
-  return named === undefined ? shownStampOf(lock) : Math.min(Number(named), shownStampOf(lock))
+  return named === undefined ? shownSerialOf(lock) : Math.min(Number(named), shownSerialOf(lock))
 }

@@ -83,7 +83,7 @@ export function keptBeside(own: Siblings, floor: Floor, theirs: Siblings | undef
     theirs !== undefined && (isSeen(theirs.context, vnode, counter) || hasVersion(theirs, { vnode, counter }))
   const versions = own.versions.filter(version => !covers(floor, version.vnode, version.counter) || isKnown(version))
   if (versions.length === own.versions.length) return own
-  reached('an intake drops a purged version')
+  reached('a takeover drops a purged version')
   return versions.length === 0 ? undefined : claimingNothingElse(versions)
 }
 

@@ -1,48 +1,50 @@
 import { limits } from '../limits.ts'
 
 /**
- * Measures from outside how long the head of a queue has waited, so that messages need no timestamps. Marks pass through the
- * queue along with the messages. Everything ahead of the oldest mark still in the queue has waited at least as long as that mark.
- * The result never exceeds the true wait, and is short of it by at most the time between two marks.
+ * Measures from outside how long the head of a queue has waited, so that messages need no timestamps. Probes pass through the
+ * queue along with the messages. Everything ahead of the oldest probe still in the queue has waited at least as long as that
+ * probe. The result never exceeds the true wait, and is short of it by at most the time between two probes.
  */
 export class QueueWait {
-  /** Ring buffer of the times at which the marks in the queue were added. */
+  /** Ring buffer of the times at which the probes in the queue were added. */
   readonly #putAtMs: Float64Array
   #head = 0
-  #marks = 0
+  #probes = 0
 
-  /** @param marksMax marks that may be in the queue at once; above it `wantsMark` is false */
-  constructor(marksMax: number) {
-    this.#putAtMs = new Float64Array(marksMax)
+  /** @param probesMax probes that may be in the queue at once; above it `wantsProbe` is false */
+  constructor(probesMax: number) {
+    this.#putAtMs = new Float64Array(probesMax)
   }
 
-  get marks(): number {
-    return this.#marks
+  get probes(): number {
+    return this.#probes
   }
 
-  /** Whether another mark may be added. */
-  get wantsMark(): boolean {
-    return this.#marks < this.#putAtMs.length
+  /** Whether another probe may be added. */
+  get wantsProbe(): boolean {
+    return this.#probes < this.#putAtMs.length
   }
 
-  /** A mark is added at the end of the queue. @param nowMs not less than before */
+  /** A probe is added at the end of the queue. @param nowMs not less than before */
   put(nowMs: number): void {
-    if (!this.wantsMark) throw new RangeError(`${this.#marks} marks are already in the queue: check wantsMark first`)
-    this.#putAtMs[(this.#head + this.#marks) % this.#putAtMs.length] = nowMs
-    this.#marks++
+    if (!this.wantsProbe) throw new RangeError(`${this.#probes} probes are already in the queue: check wantsProbe first`)
+    this.#putAtMs[(this.#head + this.#probes) % this.#putAtMs.length] = nowMs
+    this.#probes++
   }
 
-  /** The mark that was added at that time has left the queue. Earlier ones still missing were lost because the queue was full. */
+  /**
+   * The probe that was added at that time has left the queue. Earlier ones still missing were lost because the queue was full.
+   */
   passed(putAtMs: number): void {
-    while (this.#marks > 0 && this.#oldestMs <= putAtMs) {
+    while (this.#probes > 0 && this.#oldestMs <= putAtMs) {
       this.#head = (this.#head + 1) % this.#putAtMs.length
-      this.#marks--
+      this.#probes--
     }
   }
 
-  /** Lower bound on the wait of the message that leaves the queue now; 0 if no mark is behind it. */
+  /** Lower bound on the wait of the message that leaves the queue now; 0 if no probe is behind it. */
   waitedMs(nowMs: number): number {
-    return this.#marks === 0 ? 0 : Math.max(0, nowMs - this.#oldestMs)
+    return this.#probes === 0 ? 0 : Math.max(0, nowMs - this.#oldestMs)
   }
 
   get #oldestMs(): number {
@@ -92,11 +94,12 @@ export class Admission {
   }
 
   /**
+   * Accepts or refuses a request that leaves the queue. A refusal starts or extends the alert.
    * @param waitedMs how long the request has waited
    * @param nowMs monotonic
    * @param leftMs time until the request's deadline
    */
-  takes(waitedMs: number, nowMs: number, leftMs = 0): boolean {
+  admit(waitedMs: number, nowMs: number, leftMs = 0): boolean {
     const { targetMs, burstMs, waitMsMax, patienceMsMax, alertMs } = this.#terms
     // No request arrived for this long, so there was no standing queue.
     if (nowMs - this.#lastMs > burstMs) this.#standingSinceMs = Number.POSITIVE_INFINITY
@@ -115,8 +118,11 @@ export class Admission {
     return isBurst
   }
 
-  /** For a request that arrives at a queue in which it would wait longer than the target. */
-  refusesMore(nowMs: number): boolean {
+  /**
+   * For a request that arrives, and would wait longer than the target.
+   * @returns true if it is refused, which extends the alert
+   */
+  refuseIfAlert(nowMs: number): boolean {
     if (!this.isAlert(nowMs)) return false
     this.#alertUntilMs = nowMs + this.#terms.alertMs
     return true

@@ -18,7 +18,7 @@ export class SlowStart {
   }
 
   /** Counts a request, unless the thread has had its share for now. */
-  takes(nowMs: number): boolean {
+  admit(nowMs: number): boolean {
     if (this.isOver(nowMs)) return true
     const perSecond = slowStartPerSecond * 2 ** ((nowMs - (this.#sinceMs ??= nowMs)) / slowStartDoublingMs)
     this.#left = Math.min(perSecond, this.#left + (perSecond * (nowMs - this.#filledMs)) / 1_000)

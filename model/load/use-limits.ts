@@ -60,11 +60,11 @@ export class UseLimits {
     const { bytesPerSecond = 0, requestsInFlight = 0 } = allowance
     const { id, bytes, deadlineMs } = request
     const row = this.#table.rowOf(name, nowMs)
-    if (bytesPerSecond === 0 && requestsInFlight === 0) return this.#excess(row, allowance, bytes, nowMs)
+    if (bytesPerSecond === 0 && requestsInFlight === 0) return this.#charge(row, allowance, bytes, nowMs)
     this.#sweep(nowMs)
     // It is counted before the check, so that two threads cannot both take the last place.
     this.#table.enter(row, deadlineMs)
-    const excess = this.#excess(row, allowance, bytes, nowMs)
+    const excess = this.#charge(row, allowance, bytes, nowMs)
     if (excess !== undefined) this.#table.leave(row)
     else {
       this.end(id, 0)
@@ -87,7 +87,7 @@ export class UseLimits {
     for (const id of this.#open.keys()) this.end(id, 0)
   }
 
-  #excess(row: number, allowance: Allowance, bytes: number, nowMs: number): Excess | undefined {
+  #charge(row: number, allowance: Allowance, bytes: number, nowMs: number): Excess | undefined {
     const { requestsPerSecond = 0, bytesPerSecond = 0, requestsInFlight = 0 } = allowance
     const table = this.#table
     if (requestsInFlight > 0 && table.inFlight(row, nowMs) > requestsInFlight)

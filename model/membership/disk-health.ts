@@ -2,25 +2,25 @@ import { backoffMs } from '../backoff.ts'
 import { slowRoundTripMs } from './network-health.ts'
 
 /** Why a host is degraded. */
-export interface DegradedMark {
+export interface Degradation {
   /** A slow network is only reported. Release 0.7.0 takes `disk_full` for a slow disk, and bypasses the host alike. */
   readonly cause: 'disk_hangs' | 'disk_slow' | 'disk_full' | 'network_slow'
   /** Whether the host may have to refuse writes, because its backlog is large or its disk is full. */
   readonly isFull: boolean
-  /** Set if the disk seems well again, and the mark only waits for its end. */
+  /** Set if the disk seems well again, and the degradation only waits for its end. */
   readonly isRecovering?: true
 }
 
-export function isSameMark(a: DegradedMark | undefined, b: DegradedMark | undefined): boolean {
+export function isSameDegradation(a: Degradation | undefined, b: Degradation | undefined): boolean {
   return a?.cause === b?.cause && a?.isFull === b?.isFull && a?.isRecovering === b?.isRecovering
 }
 
-export function isOfDisk(mark: DegradedMark | undefined): boolean {
-  return mark !== undefined && mark.cause !== 'network_slow'
+export function isOfDisk(degradation: Degradation | undefined): boolean {
+  return degradation !== undefined && degradation.cause !== 'network_slow'
 }
 
 /** Completes "NAME is degraded: …". */
-export function degradedText({ cause, isFull }: DegradedMark): string {
+export function degradedText({ cause, isFull }: Degradation): string {
   if (cause === 'network_slow') return `its network is slow, with round trips of over ${slowRoundTripMs} ms in its datacenter`
   if (cause === 'disk_full') return 'its disk has room only for deletes'
   return `its disk ${cause === 'disk_hangs' ? 'hangs' : 'is slow'}${isFull ? ', and writes have piled up in its memory' : ''}`
@@ -38,10 +38,12 @@ export const diskTerms = Object.freeze({
   windowLooks: 40,
   /** The rest of the store's room takes the writes that arrive until all hosts know. */
   fullShare: 0.5,
-  /** A mark ends after this long without a slow operation. Even an idle host flushes in that time. Each relapse doubles it. */
+  /**
+   * A degradation ends after this long without a slow operation. Even an idle host flushes in that time. Each relapse doubles it.
+   */
   calmMsFirst: 12_000,
   calmMsMax: 300_000,
-  /** A mark is a relapse if the one before it ended less than this long ago. */
+  /** A degradation is a relapse if the one before it ended less than this long ago. */
   relapseMs: 600_000
 })
 
@@ -51,7 +53,7 @@ export const diskTerms = Object.freeze({
  * @see docs/decisions/0061-degraded-hosts.md
  */
 export class DiskHealth {
-  mark: DegradedMark | undefined
+  degradation: Degradation | undefined
   #operation = 0
   /** For each of the last looks, how many in a row had found the same operation by then. Newest last. */
   readonly #looks: number[] = []
@@ -61,7 +63,7 @@ export class DiskHealth {
 
   /** Whether the next look is due in `lookMs`. Otherwise it can wait. */
   get isAlert(): boolean {
-    return this.mark !== undefined || this.#operation !== 0 || this.#looks.some(looks => looks > 1)
+    return this.degradation !== undefined || this.#operation !== 0 || this.#looks.some(looks => looks > 1)
   }
 
   /**
@@ -75,21 +77,21 @@ export class DiskHealth {
     // A store that is full refuses writes, and so has no slow ones.
     if (looks >= diskTerms.slowLooks || backlogShare >= diskTerms.fullShare) this.#slowMs = nowMs
     const hangs = looks >= diskTerms.hangingLooks
-    if (this.mark === undefined) {
+    if (this.degradation === undefined) {
       if (!hangs && !this.#isSlow()) return
       this.#relapses = nowMs - this.#endedMs < diskTerms.relapseMs ? this.#relapses + 1 : 0
     } else if (nowMs - this.#slowMs >= backoffMs(this.#relapses, diskTerms.calmMsFirst, diskTerms.calmMsMax)) {
-      this.mark = undefined
+      this.degradation = undefined
       this.#endedMs = nowMs
       this.#looks.fill(0)
       return
     }
     const cause = hangs ? 'disk_hangs' : 'disk_slow'
     // It stays set, since each change moves the host that decides conditional writes.
-    const isFull = this.mark?.isFull === true || backlogShare >= diskTerms.fullShare
+    const isFull = this.degradation?.isFull === true || backlogShare >= diskTerms.fullShare
     const isRecovering = backlogShare < diskTerms.fullShare && this.#looks.every(each => each < diskTerms.slowLooks)
-    const mark: DegradedMark = { cause, isFull, ...(isRecovering && { isRecovering }) }
-    if (!isSameMark(mark, this.mark)) this.mark = mark
+    const degradation: Degradation = { cause, isFull, ...(isRecovering && { isRecovering }) }
+    if (!isSameDegradation(degradation, this.degradation)) this.degradation = degradation
   }
 
   #isSlow(): boolean {

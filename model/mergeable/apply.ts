@@ -4,7 +4,7 @@ import { nextModifiedMs } from '../consistent/shown-value.ts'
 import { type Fault, fault } from '../fault.ts'
 import { addToGroup, groupedBy } from '../grouping.ts'
 import { merge, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
-import { epochOf, standInEpochs, uidOf, type VnodeId } from '../versions/version-vector.ts'
+import { epochOf, fallbackEpochs, uidOf, type VnodeId } from '../versions/version-vector.ts'
 import {
   type AppliedIds,
   isSameId,
@@ -371,17 +371,17 @@ class Change {
 }
 
 /**
- * Whether `other` keeps its share of a mutation that both vnodes applied. A stand-in, or a vnode from an earlier life of its
+ * Whether `other` keeps its share of a mutation that both vnodes applied. A fallback, or a vnode from an earlier life of its
  * host, may never change the key again, so it keeps its share. Otherwise the vnode with the lower id keeps it. Epochs are in no
  * order, so a higher id of the same host only suggests that a life has ended. Both vnodes are judged alike, or both might undo.
  */
 function otherKeepsShare(other: VnodeId, own: VnodeId, { vector }: CausalContext): boolean {
-  const isStandIn = epochOf(other) >= standInEpochs
-  if (isStandIn !== epochOf(own) >= standInEpochs) return isStandIn
+  const isFallback = epochOf(other) >= fallbackEpochs
+  if (isFallback !== epochOf(own) >= fallbackEpochs) return isFallback
   if (uidOf(other) === uidOf(own)) return other !== own
   const seemsEnded = (vnode: VnodeId): boolean =>
     vector.some(
-      (id, at) => at % 2 === 0 && uidOf(id) === uidOf(vnode) && id > vnode && epochOf(id) >= standInEpochs === isStandIn
+      (id, at) => at % 2 === 0 && uidOf(id) === uidOf(vnode) && id > vnode && epochOf(id) >= fallbackEpochs === isFallback
     )
   return seemsEnded(other) === seemsEnded(own) ? other < own : seemsEnded(other)
 }

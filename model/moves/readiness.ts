@@ -81,7 +81,7 @@ export function isStalled(moving: Change, members: readonly Member[], uid: numbe
  * For a host that a plan replaces, see `isReplacedFirst`.
  */
 export function unready(
-  { kind, subject, by, rank, companions = [], standsInFor }: Change,
+  { kind, subject, by, rank, companions = [], actsFor }: Change,
   members: readonly Member[]
 ): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
@@ -89,7 +89,7 @@ export function unready(
   const isOvertakable = (kind === 'join' || kind === 'weight') && rank === ranks.ordinary
   const isExempt = (member: Member): boolean =>
     (kind === 'join' && hasLostDisk(member, members)) ||
-    member === standsInFor ||
+    member === actsFor ||
     isGone(member.state) ||
     member.standing === 'drained' ||
     (removed.has(member.uid) && kind !== 'leave' && !(isOvertakable && isReplacedFirst(member, members))) ||

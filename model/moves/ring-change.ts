@@ -32,7 +32,7 @@ export interface Change {
   /** For a `join` of several hosts: the newcomers that join with the subject. */
   readonly companions?: readonly Member[]
   /** For a `join` that a companion completes: the leader that died after it had its data. See `deputyOf`. */
-  readonly standsInFor?: Member
+  readonly actsFor?: Member
 }
 
 /**
@@ -191,7 +191,7 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
   if (kept !== undefined) {
     const deputy = deputyOf(kept, members)
     const hasTakenOver = deputy !== undefined && JSON.stringify(deputy.by.joinsWith) === JSON.stringify(kept.by.joinsWith)
-    return hasTakenOver ? { ...deputy, standsInFor: kept.by } : kept
+    return hasTakenOver ? { ...deputy, actsFor: kept.by } : kept
   }
   if (bindsJoins && changes.length > 0 && !joinsTogether(members))
     return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
@@ -317,7 +317,7 @@ export function promisedChange(members: readonly Member[], promised: Promised): 
 export function promisedChanges(members: readonly Member[], promised: Promised): readonly Change[] {
   return changesOf(members, true).filter(change => {
     const { kind, subject, by, ticket } = change
-    // The promise to a deputy also holds for the leader that it stands in for.
+    // The promise to a deputy also holds for the leader that it acts for.
     const coversSubject = subject.uid === promised.subject || (kind === 'join' && promised.announced !== undefined)
     const attempt = kind === 'join' ? by.incarnation : ticket
     const isSameAttempt =
@@ -337,12 +337,12 @@ export function hasLostDisk(member: Member, members: readonly Member[]): boolean
  * @param promisesJoins false while some joining hosts may not release promises: there is none for a join then
  */
 export function promiseOf(
-  { kind, subject, ticket, standsInFor }: Change,
+  { kind, subject, ticket, actsFor }: Change,
   members: readonly Member[],
   promisesJoins = false
 ): Promised | undefined {
   if (kind === 'join') {
-    const announced = [standsInFor ?? [], subject].flat().map(({ uid, incarnation }) => [uid, incarnation] as const)
+    const announced = [actsFor ?? [], subject].flat().map(({ uid, incarnation }) => [uid, incarnation] as const)
     return promisesJoins ? { subject: subject.uid, ticket, announced } : undefined
   }
   const announced = changesOf(members, true)

@@ -2,7 +2,7 @@ import * as contexts from '../causal-context.ts'
 import type { CausalContext } from '../causal-context.ts'
 import type { Key } from '../key.ts'
 import { type Sibling, type Siblings, write } from '../versions/siblings.ts'
-import { epochOf, standInEpochs, type VnodeId } from '../versions/version-vector.ts'
+import { epochOf, fallbackEpochs, type VnodeId } from '../versions/version-vector.ts'
 
 /**
  * Storage key of a hint: `NUL h`, the uid of the target host as 8 hex digits, then the user's key. There is one record for each
@@ -42,25 +42,25 @@ export function keyOfHint(hintKey: Key): Key {
 }
 
 /**
- * The id under which a host mints while it stands in for the owners of a key. It must differ from the host's own `vnode` id. As
- * an owner, the host raises its own vector entry, which says that it has seen everything it ever minted for the key. Dots minted
- * as a stand-in have been handed off since. A later entry under the same id would cover them, and a merge would treat them as
- * replaced.
- * @param vnode epoch below 2^19: the upper half is for stand-ins
+ * The id under which a host mints while it is a fallback for the owners of a key. It must differ from the host's own `vnode` id.
+ * As an owner, the host raises its own vector entry, which says that it has seen everything it ever minted for the key. Dots
+ * minted as a fallback have been handed off since. A later entry under the same id would cover them, and a merge would treat them
+ * as replaced.
+ * @param vnode epoch below 2^19: the upper half is for fallbacks
  */
-export function standInIdOf(vnode: VnodeId): VnodeId {
-  if (epochOf(vnode) >= standInEpochs)
-    throw new RangeError(`epoch ${epochOf(vnode)} has no fallback id: use an epoch below ${standInEpochs}`)
-  return vnode + standInEpochs
+export function fallbackIdOf(vnode: VnodeId): VnodeId {
+  if (epochOf(vnode) >= fallbackEpochs)
+    throw new RangeError(`epoch ${epochOf(vnode)} has no fallback id: use an epoch below ${fallbackEpochs}`)
+  return vnode + fallbackEpochs
 }
 
 /**
- * `local` after a write by a host that stands in for the owners.
+ * `local` after a write by a fallback for the owners.
  * @param local merge of all hints for the key that this host keeps
  * @param isComplete whether this host still keeps everything that it minted for the key under this id. Only then may the id's
  * vector entry rise; otherwise the new dot is added alone, to the cloud.
  */
-export function writeStandIn(local: Siblings, client: CausalContext, sibling: Sibling, isComplete: boolean): Siblings {
+export function writeAsFallback(local: Siblings, client: CausalContext, sibling: Sibling, isComplete: boolean): Siblings {
   const written = write(local, client, sibling)
   if (isComplete) return written
   return {

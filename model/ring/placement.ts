@@ -2,7 +2,7 @@ import { fairShares, zonesOf, type PlacementHost, type Zones } from './fair-shar
 import { hashOfText, mix32 } from '../hash.ts'
 import { sortLowest } from './lowest.ts'
 import { blockRow, namedRow, seatRows, seatsMax } from './seat-rows.ts'
-import { markIn, rowsUnder } from './teams.ts'
+import { teamingIn, rowsUnder } from './teams.ts'
 
 /** No host holds more than this multiple of its fair share, plus one partition. */
 const loadFactorMax = 1.1
@@ -94,7 +94,7 @@ function scoresOf(
   /** Replicas left over when each zone has equally many. At each step of a row, that many zones keep their score. */
   const remainder = hasTeams && zoneCount < depth ? depth % zoneCount : 0
   rows.forEach((row, host) => {
-    const takesTurns = remainder > 0 && markIn(hosts, hosts[host]!.zone) !== 'spread'
+    const takesTurns = remainder > 0 && teamingIn(hosts, hosts[host]!.zone) !== 'spread'
     // Equal shares in different zones may differ in their last bits, and mates have to tie.
     const chance = (hasTeams ? Math.fround(shares[host]!) : shares[host]!) / partitions
     const odds = chance < 1 ? (1 - chance) / chance : 0
@@ -109,10 +109,10 @@ function scoresOf(
 
 function rowsOf(hosts: readonly PlacementHost[], partitions: number, depth: number, hasTeams: boolean): Float64Array[] {
   const seats = hosts.map(({ seat, zone }) => {
-    const mark = hasTeams ? markIn(hosts, zone) : 'spread'
-    const rows = seat === undefined ? undefined : rowsUnder(mark, seat)
+    const teaming = hasTeams ? teamingIn(hosts, zone) : 'spread'
+    const rows = seat === undefined ? undefined : rowsUnder(teaming, seat)
     if (rows === undefined || rows.first + rows.count > seatsMax) return undefined
-    return { seed: mark === 'spread' ? hashOfText(zone) : teamSeed, first: rows.first, end: rows.first + rows.count }
+    return { seed: teaming === 'spread' ? hashOfText(zone) : teamSeed, first: rows.first, end: rows.first + rows.count }
   })
   const ends = new Map<number, number>()
   for (const seat of seats) if (seat !== undefined) ends.set(seat.seed, Math.max(ends.get(seat.seed) ?? 0, seat.end))

@@ -7,15 +7,15 @@ const rowsMax = 16
 const rowsUsual = 4
 /** A seat is sent and stored as one number: its first row, plus this step for each further row. */
 const furtherRowStep = 4096
-/** The index of its mark is added in these steps. */
-const markStep = furtherRowStep * rowsMax
+/** The index of its teaming is added in these steps. */
+const teamingStep = furtherRowStep * rowsMax
 
 /**
- * Only clusters with teams use marks, see `teams.ts`. `within`: the hosts of this zone form teams among themselves. `spread`: this
- * ring has no teams after all. The order is stored.
+ * The teaming of a seat says how its ring forms teams; it is used only in clusters with teams, see `teams.ts`. `within`: the
+ * hosts of this zone form teams among themselves. `spread`: this ring has no teams after all. The order is stored.
  */
-const seatMarks = Object.freeze(['none', 'within', 'spread'] as const)
-export type SeatMark = (typeof seatMarks)[number]
+const teamings = Object.freeze(['none', 'within', 'spread'] as const)
+export type Teaming = (typeof teamings)[number]
 
 type Seating = Pick<Member, 'dc' | 'zone' | 'weight'>
 
@@ -25,16 +25,16 @@ export interface SeatRows {
   readonly count: number
 }
 
-export function seatOf({ first, count }: SeatRows, mark: SeatMark = 'none'): number {
-  return first + furtherRowStep * (count - 1) + markStep * seatMarks.indexOf(mark)
+export function seatOf({ first, count }: SeatRows, teaming: Teaming = 'none'): number {
+  return first + furtherRowStep * (count - 1) + teamingStep * teamings.indexOf(teaming)
 }
 
 export function rowsOfSeat(seat: number): SeatRows {
-  return { first: seat % furtherRowStep, count: Math.floor((seat % markStep) / furtherRowStep) + 1 }
+  return { first: seat % furtherRowStep, count: Math.floor((seat % teamingStep) / furtherRowStep) + 1 }
 }
 
-export function markOfSeat(seat: number | undefined): SeatMark {
-  return seatMarks[Math.floor((seat ?? 0) / markStep)] ?? 'none'
+export function teamingOfSeat(seat: number | undefined): Teaming {
+  return teamings[Math.floor((seat ?? 0) / teamingStep)] ?? 'none'
 }
 
 export function seatsOverlap(one: number, other: number): boolean {

@@ -1,10 +1,10 @@
 import { type Member, ringMembers } from '../membership/membership.ts'
 import type { PlacementHost } from './fair-share.ts'
-import { firstFreeRows, freeSeat, markOfSeat, rowsFor, rowsOfSeat, type SeatMark, type SeatRows, seatOf } from './seat.ts'
+import { firstFreeRows, freeSeat, teamingOfSeat, rowsFor, rowsOfSeat, type Teaming, type SeatRows, seatOf } from './seat.ts'
 
 /*
- * Hosts with the same rows of scores win the same partitions: they are a team. Unless a seat has a mark, all zones use the same
- * rows, so a team has one host of each zone. See docs/decisions/0062-teams.md.
+ * Hosts with the same rows of scores win the same partitions: they are a team. Unless a seat sets a teaming, all zones use the
+ * same rows, so a team has one host of each zone. See docs/decisions/0062-teams.md.
  */
 
 /** `teams`: a host shares its partitions with few others. `spread`: with nearly all others. */
@@ -29,23 +29,23 @@ export interface SeatingRules {
 
 type Seated = Pick<PlacementHost, 'zone' | 'seat'>
 
-/** The mark that applies in a zone. One seat sets `spread` for its ring, and `within` for its zone. */
-export function markIn(hosts: readonly Seated[], zone: string): SeatMark {
-  if (hosts.some(({ seat }) => markOfSeat(seat) === 'spread')) return 'spread'
-  return hosts.some(host => host.zone === zone && markOfSeat(host.seat) === 'within') ? 'within' : 'none'
+/** The teaming that applies in a zone. One seat sets `spread` for its ring, and `within` for its zone. */
+export function teamingIn(hosts: readonly Seated[], zone: string): Teaming {
+  if (hosts.some(({ seat }) => teamingOfSeat(seat) === 'spread')) return 'spread'
+  return hosts.some(host => host.zone === zone && teamingOfSeat(host.seat) === 'within') ? 'within' : 'none'
 }
 
 /** Whether the owners of one datacenter form teams now, which the setting alone does not say. */
 export function formTeams(owners: readonly Seated[], { placement, replicas }: SeatingRules): boolean {
-  const marks = [...new Set(owners.map(({ zone }) => zone))].map(zone => markIn(owners, zone))
-  if (placement !== 'teams' || marks.includes('spread')) return false
-  return owners.length <= replicas || marks.length === replicas || (marks.length === 1 && marks[0] === 'within')
+  const teamings = [...new Set(owners.map(({ zone }) => zone))].map(zone => teamingIn(owners, zone))
+  if (placement !== 'teams' || teamings.includes('spread')) return false
+  return owners.length <= replicas || teamings.length === replicas || (teamings.length === 1 && teamings[0] === 'within')
 }
 
-/** The rows that a seat stands for. Hosts that were seated before their zone got the mark `within` are its first team. */
-export function rowsUnder(mark: SeatMark, seat: number): SeatRows {
+/** The rows that a seat stands for. Hosts that were seated before their zone got the teaming `within` are its first team. */
+export function rowsUnder(teaming: Teaming, seat: number): SeatRows {
   const rows = rowsOfSeat(seat)
-  return mark === 'within' && markOfSeat(seat) !== 'within' ? { first: 0, count: rows.count } : rows
+  return teaming === 'within' && teamingOfSeat(seat) !== 'within' ? { first: 0, count: rows.count } : rows
 }
 
 /**
@@ -58,8 +58,8 @@ export function seated<M extends Member>(members: readonly Member[], newcomers: 
   const earlier = [...(hasTeams ? owners : members)]
   const staying = [...stayingOf(owners, newcomers), ...newcomers]
   return newcomers.map(newcomer => {
-    const mark = hasTeams ? markFor(newcomer.zone, { owners, newcomers, staying }, rules.replicas) : 'none'
-    const row = { ...newcomer, seat: seatWith(mark, earlier, newcomer, rules.replicas) }
+    const teaming = hasTeams ? teamingFor(newcomer.zone, { owners, newcomers, staying }, rules.replicas) : 'none'
+    const row = { ...newcomer, seat: seatWith(teaming, earlier, newcomer, rules.replicas) }
     earlier.push(row)
     return row
   })
@@ -79,12 +79,12 @@ function stayingOf(owners: readonly Member[], newcomers: readonly Member[]): rea
 type Growth = Readonly<Record<'owners' | 'newcomers' | 'staying', readonly Member[]>>
 
 /**
- * A ring chooses its mark when it outgrows N hosts. Until then each host has every partition, so the choice moves none. All later
- * hosts inherit the mark. So at most N hosts lack it, and no leave takes it from a larger ring. Since the choice is for good, it
- * ignores what will pass: hosts that leave, and the default zone beside N named ones.
+ * A ring chooses its teaming when it outgrows N hosts. Until then each host has every partition, so the choice moves none. All
+ * later hosts inherit the teaming. So at most N hosts lack it, and no leave takes it from a larger ring. Since the choice is for
+ * good, it ignores what will pass: hosts that leave, and the default zone beside N named ones.
  */
-function markFor(zone: string, { owners, newcomers, staying }: Growth, replicas: number): SeatMark {
-  if (owners.length > replicas || owners.some(({ seat }) => markOfSeat(seat) !== 'none')) return markIn(owners, zone)
+function teamingFor(zone: string, { owners, newcomers, staying }: Growth, replicas: number): Teaming {
+  if (owners.length > replicas || owners.some(({ seat }) => teamingOfSeat(seat) !== 'none')) return teamingIn(owners, zone)
   const zones = [...new Set(staying.map(host => host.zone))]
   if (owners.length + newcomers.length <= replicas || zones.length === replicas) return 'none'
   if (zones.length === replicas + 1 && zones.includes(defaultZone) && isUnnamedAmong(zones)) return 'none'
@@ -94,9 +94,9 @@ function markFor(zone: string, { owners, newcomers, staying }: Growth, replicas:
   return zones.length === 1 && zone === defaultZone ? 'within' : 'none'
 }
 
-function seatWith(mark: SeatMark, earlier: readonly Member[], host: Member, replicas: number): number | undefined {
-  const seat = mark === 'within' ? sharedSeat(earlier, host, replicas) : freeSeat(earlier, host)
-  return seat === undefined ? undefined : seatOf(rowsOfSeat(seat), mark)
+function seatWith(teaming: Teaming, earlier: readonly Member[], host: Member, replicas: number): number | undefined {
+  const seat = teaming === 'within' ? sharedSeat(earlier, host, replicas) : freeSeat(earlier, host)
+  return seat === undefined ? undefined : seatOf(rowsOfSeat(seat), teaming)
 }
 
 /** The first rows that fewer than N hosts of the zone have. */

@@ -28,7 +28,7 @@ export function hostNumber(uid: number): number {
 export interface Keeper {
   /** Number of an owner that has it, or `anyOwner`. */
   readonly host: number
-  /** Whether the version may so far be only on a stand-in, and not on any owner. */
+  /** Whether the version may so far be only on a fallback, and not on any owner. */
   readonly isAway: boolean
   /** The datacenter of that owner. Undefined if it is unknown; it may be left out if there is only one. */
   readonly datacenter?: number | undefined
@@ -75,7 +75,7 @@ export class Session {
 
   /**
    * @param listsQuorumKeys whether to also list keys that are on a quorum, for a session with enough room. Until such a session
-   * forgets a key, it accepts replies from stand-ins, provided that they cover what it has seen
+   * forgets a key, it accepts replies from fallbacks, provided that they cover what it has seen
    */
   constructor(listsQuorumKeys = false) {
     this.#listsQuorumKeys = listsQuorumKeys

@@ -23,10 +23,10 @@ export type Relation = 'equal' | 'before' | 'after' | 'concurrent'
 
 const epochs = 0x10_0000
 /**
- * Epochs below this are a host's own; from here on they belong to its stand-in ids (`standInIdOf`). A host that counted past this
- * limit would reuse ids that have already minted dots.
+ * Epochs below this are a host's own; from here on they belong to its fallback ids (`fallbackIdOf`). A host that counted past
+ * this limit would reuse ids that have already minted dots.
  */
-export const standInEpochs = 2 ** 19
+export const fallbackEpochs = 2 ** 19
 
 /**
  * @param uid uid of the host, 0 ≤ uid < 2^32

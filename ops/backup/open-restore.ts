@@ -16,7 +16,7 @@ export async function endRestore(requests: CutRequests, clock: Clock, cut: Manif
   const begun = await withRetries(clock, () => requests.begin())
   const jobs = new JobRepair(requests, clock)
   await repairJobs(jobs, cut === undefined ? [begun] : [cut, begun], cut?.bucket ?? undefined)
-  const unreached = await closeMarks(requests, clock, begun, cut?.cluster_id)
+  const unreached = await closeOpenRestores(requests, clock, begun, cut?.cluster_id)
   jobs.check()
   return unreached
 }
@@ -34,7 +34,7 @@ export async function repairJobs(
 }
 
 /** @param id of the cluster that was backed up; undefined for all @returns hosts that could not be reached */
-export async function closeMarks(
+export async function closeOpenRestores(
   requests: CutRequests,
   clock: Clock,
   begun: CutBegun,

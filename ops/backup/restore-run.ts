@@ -14,7 +14,7 @@ import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
 import type { CutRequests } from './cut-requests.ts'
-import { closeMarks, endRestore, everywhere, repairJobs } from './open-restore.ts'
+import { closeOpenRestores, endRestore, everywhere, repairJobs } from './open-restore.ts'
 import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
 import { differing, formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
@@ -163,7 +163,7 @@ export class RestoreRun {
     // The restore stays open until failed records are retried.
     if (isDry || this.figures.failed > 0) return
     if (this.figures.doubtful === 0) await this.#requests.leaveReceipt(cut, bucket)
-    if (!staysOpen) this.unreached = await closeMarks(this.#requests, this.#clock, begun, cut.cluster_id)
+    if (!staysOpen) this.unreached = await closeOpenRestores(this.#requests, this.#clock, begun, cut.cluster_id)
     await this.#late.outlast(signal)
     this.jobs.check()
   }

@@ -1,6 +1,6 @@
 import { counted, durationText, listed } from '../../api/wording.ts'
 import { offsetText } from '../../model/membership/clock-offset.ts'
-import { type DegradedMark, degradedText } from '../../model/membership/disk-health.ts'
+import { type Degradation, degradedText } from '../../model/membership/disk-health.ts'
 import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import { type Remedy, remedyIn, way } from '../../model/remedy.ts'
@@ -126,7 +126,7 @@ export const reasonRows = {
     cause: 'if one of the two fails, no key can be read or written',
     remedy: ({ without = [] }, cluster) => thirdHostWays(cluster, without)
   }),
-  host_degraded: reasonRow<{ cause: DegradedMark['cause']; piled_up: boolean }>({
+  host_degraded: reasonRow<{ cause: Degradation['cause']; piled_up: boolean }>({
     severity: 'problem',
     mayRefuse: true,
     holdsStop: true,

@@ -8,7 +8,7 @@ import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { type Key, keyBytesOf, keyOf, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { claimIn, fenceOf } from '../../model/consistent/lock-holder.ts'
-import { timeOfStamp } from '../../model/consistent/shown-value.ts'
+import { timeOfSerial } from '../../model/consistent/shown-value.ts'
 import { keyPartOf } from '../../api/request-members.ts'
 import { cursorAfter, nameInCursor } from '../list-page.ts'
 
@@ -96,6 +96,6 @@ async function lockNamed(core: StoreCore, access: Access, key: Key): Promise<Loc
     holder,
     expires_in_ms: Math.max(1, Math.ceil(held.expiresMs - nowMs)),
     fence,
-    age_ms: Math.max(0, Math.floor(nowMs) - timeOfStamp(fence))
+    age_ms: Math.max(0, Math.floor(nowMs) - timeOfSerial(fence))
   }
 }

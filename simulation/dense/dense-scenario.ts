@@ -19,7 +19,7 @@ export const denseKinds = Object.freeze(Object.keys(bucketKinds) as DenseKind[])
 /** The clusters, each with its share of the runs. Three owners of one partition give the most coincidences for their CPU. */
 const shapes = {
   three: { share: 12, hosts: 3, datacenters: 1, partitions: [1] },
-  'stand-ins': { share: 1, hosts: 4, datacenters: 1, partitions: [1, 2] },
+  fallbacks: { share: 1, hosts: 4, datacenters: 1, partitions: [1, 2] },
   sole: { share: 1, hosts: 1, datacenters: 1, partitions: [1, 2] },
   join: { share: 1, hosts: 3, datacenters: 1, partitions: [2, 4] },
   leave: { share: 1, hosts: 4, datacenters: 1, partitions: [2, 4] },
@@ -28,7 +28,7 @@ const shapes = {
 export type Shape = keyof typeof shapes
 
 /** The shares for buckets without votes, whose writes may go through hints. */
-const unvotedShares: Readonly<Record<Shape, number>> = { three: 15, 'stand-ins': 6, sole: 1, join: 2, leave: 1, datacenters: 1 }
+const unvotedShares: Readonly<Record<Shape, number>> = { three: 15, fallbacks: 6, sole: 1, join: 2, leave: 1, datacenters: 1 }
 
 /** Names a run. */
 export interface DenseSeed {
@@ -49,7 +49,7 @@ export interface DenseScenario extends DenseSeed {
   readonly hosts: number
   readonly datacenters: number
   readonly partitions: number
-  /** Of the bucket. Below the number of hosts, the others stand in. */
+  /** Of the bucket. Below the number of hosts, the others are fallbacks. */
   readonly n: number
   /** Whether a consumer follows the bucket's feed. */
   readonly isFollowed: boolean
@@ -107,17 +107,17 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   const { hosts, datacenters, partitions } = shapes[shape]
   const loadMs = isVoted ? 3_000 : 2_000
   const names = Array.from({ length: hosts * datacenters }, (_, at) => `h${at + 1}`)
-  const hasQuickProbes = (shape === 'three' || shape === 'stand-ins') && random.fork('probes').next() < (isVoted ? 0.08 : 0.25)
+  const hasQuickProbes = (shape === 'three' || shape === 'fallbacks') && random.fork('probes').next() < (isVoted ? 0.08 : 0.25)
   const ns = hasQuickProbes ? [1, 1, 1, 2, hosts - 1] : hosts === 3 ? [3, 3, 3, 3, 2, 2, 1] : [3, 3, 3, 3, 2]
   const n = isVoted ? 3 : oneOf(random.fork('n'), ns)
-  const hasStandIns = !isVoted && hosts > n
+  const hasFallbacks = !isVoted && hosts > n
   // Only the stamps of this kind decide what stays.
   const hasWrongClocks = kind === 'last-write-wins' && hosts > 1 && random.fork('has wrong clocks').next() < 0.4
   const scenario: DenseScenario = {
     ...{ seed, kind, bucketKind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
     partitions: oneOf(dice, hasQuickProbes && !isVoted ? [4] : partitions),
-    periods: drawPeriods(random.fork('periods'), isVoted, hasStandIns),
+    periods: drawPeriods(random.fork('periods'), isVoted, hasFallbacks),
     delayMaxMs: oneOf(dice, [0.3, 1, 3]),
     isCold: dice.next() < 0.15,
     encodes: dice.next() < 0.1,
@@ -129,7 +129,7 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     keyMs: oneOf(dice, hasQuickProbes || hasWrongClocks ? [600, loadMs] : isVoted ? [150, 400, 900] : [100, 200, 600]),
     rules: [
       ...(isVoted ? drawLateRules(random.fork('rules'), true) : drawUnvotedRules(random.fork('rules'))),
-      ...(hasStandIns ? drawHintRules(random.fork('hints')) : []),
+      ...(hasFallbacks ? drawHintRules(random.fork('hints')) : []),
       ...(hasWrongClocks ? [missedWrites] : [])
     ],
     busyShare: oneOf(dice, hasQuickProbes ? [0, 0, 0.1] : isVoted ? [0, 0.15, 0.3] : [0, 0.1, 0.25]),
@@ -182,11 +182,11 @@ function drawPatientRivals(dice: Random): Partial<DenseScenario> {
   return { rules: [rule], clients: 6, pauseMs: 50, requestMs: 1_000, rivalShare: 1, keys: 1, busyShare: 0, slowShare: 0 }
 }
 
-function drawPeriods(dice: Random, isVoted: boolean, hasStandIns: boolean): Periods {
+function drawPeriods(dice: Random, isVoted: boolean, hasFallbacks: boolean): Periods {
   const roundMs = oneOf(dice, [10, 20, 40])
   return {
     floors: { roundMs, pauseMsMax: roundMs },
-    haste: oneOf(dice, hasStandIns ? [200, 400] : isVoted ? [20, 100, 200, 400] : [20, 20, 100, 400]),
+    haste: oneOf(dice, hasFallbacks ? [200, 400] : isVoted ? [20, 100, 200, 400] : [20, 20, 100, 400]),
     snapshotMs: oneOf(dice, [1, 10, 30]),
     settleMs: oneOf(dice, [1, 1, 10]),
     eraserMs: oneOf(dice, isVoted ? [20, 100, 1_000] : [20, 20, 100]),
@@ -226,7 +226,7 @@ function drawUnvotedRules(dice: Random): LateRule[] {
   return [...ofRequests, ...rules.filter(rule => !isOfRequests(rule))]
 }
 
-/** Owners that answer late get stand-ins. If many do, hints never run out, and no floor is proved. */
+/** Owners that answer late get fallbacks. If many do, hints never run out, and no floor is proved. */
 function drawHintRules(dice: Random): LateRule[] {
   const strikes = oneOf(dice, ['request', 'link'] as const)
   const rule = { strikes, lostShare: 0, awaits: oneOf(dice, [undefined, 'purge', 'floor'] as const) }

@@ -25,7 +25,7 @@ interface Asked {
 
 /**
  * Floors and erasures first ask every host, and their proofs rest on the answers: no host had hints, and a floor covers only what was
- * minted before. Harm needs a stand-in that mints at the wrong moment, so this checks those premises on the disks.
+ * minted before. Harm needs a fallback that mints at the wrong moment, so this checks those premises on the disks.
  * @see docs/decisions/0009-tombstones-by-floors.md
  * @see docs/decisions/0035-erasing-expired-values.md
  */

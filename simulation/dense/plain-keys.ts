@@ -12,7 +12,7 @@ import { idOf, type Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import { type DenseCall, type DenseWorld, usersKeyOf } from './dense-subject.ts'
 import { StampProof } from './stamp-proof.ts'
-import { StandInProof } from './stand-in-proof.ts'
+import { FallbackProof } from './fallback-proof.ts'
 import { UnvotedKeys, type WriteFields } from './unvoted-keys.ts'
 
 const callNames = ['get', 'put', 'update', 'set', 'create', 'swap', 'touch', 'delete', 'delete-seen', 'delete-if'] as const
@@ -31,7 +31,7 @@ interface Known {
 export class PlainKeys extends UnvotedKeys {
   readonly properties: Partial<BucketProperties>
   readonly #lastWins: boolean
-  readonly #standIns: StandInProof
+  readonly #fallbacks: FallbackProof
   readonly #stamps: StampProof | undefined
   readonly #mix: readonly CallName[]
   /** By client and key. */
@@ -43,7 +43,7 @@ export class PlainKeys extends UnvotedKeys {
     super(world)
     const { dice } = world
     this.properties = { resolver }
-    this.#standIns = new StandInProof(world)
+    this.#fallbacks = new FallbackProof(world)
     this.#lastWins = resolver === 'last-write-wins'
     this.#stamps = this.#lastWins ? new StampProof(world, this.history) : undefined
     const adding = oneOf(dice, ['put', 'update', 'set'] as const)
@@ -95,7 +95,7 @@ export class PlainKeys extends UnvotedKeys {
 
   override saw(seen: SeenMessage): void {
     super.saw(seen)
-    this.#standIns.saw(seen)
+    this.#fallbacks.saw(seen)
     if (seen.message.kind !== 'write') return
     const { key, value, tombstone } = seen.message as VnodeWrite
     if (tombstone || value.length === 0 || bucketOf(key) !== this.world.bucket) return
@@ -105,7 +105,7 @@ export class PlainKeys extends UnvotedKeys {
 
   override noted(write: StoreWrite): void {
     super.noted(write)
-    this.#standIns.wrote(write)
+    this.#fallbacks.wrote(write)
     this.#stamps?.noted(write)
     if (write.record === undefined || bucketOf(usersKeyOf(write.key)) !== this.world.bucket) return
     for (const version of live(decodeSiblings(write.record))) this.#stored.add(this.history.write(idOf(version))!)

@@ -5,7 +5,7 @@ import { bucketOf, type Key, keyText } from '../../model/key.ts'
 import { isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import { fineStepMs, isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
+import { epochOf, isSameDot, fallbackEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import type { Machine, StoreWrite } from '../cluster/simulated-cluster.ts'
 import { type CallHistory, idOf, type Write } from './call-history.ts'
 import type { DenseWorld } from './dense-subject.ts'
@@ -113,5 +113,5 @@ export class StampProof {
 }
 
 function isPutOf({ uid }: Machine, { vnode, tombstone, modifiedMs }: Sibling): boolean {
-  return !tombstone && !isStampOfTouch(modifiedMs) && uidOf(vnode) === uid && epochOf(vnode) < standInEpochs
+  return !tombstone && !isStampOfTouch(modifiedMs) && uidOf(vnode) === uid && epochOf(vnode) < fallbackEpochs
 }

@@ -2,28 +2,28 @@ import { digestOfValues } from './digest.ts'
 import type { Question, Recorder, Result } from './recorder.ts'
 import { isPlain } from './value-codec.ts'
 
-/** The real object behind each stand-in that an actor sees. */
+/** The real object behind each double that an actor sees. */
 const originals = new WeakMap<object, object>()
 
-/** Registers `shown` as the stand-in for `original`. If the actor passes the stand-in to the host, the host gets the original. */
+/** Registers `shown` as the double for `original`. If the actor passes the double to the host, the host gets the original. */
 export function standsFor(shown: object, original: object): void {
   originals.set(shown, original)
 }
 
-interface StandIn {
+interface Double {
   readonly shown: object
   readonly number: number
 }
 
 /**
  * The resources of one incarnation, as its actor sees them. Plain values are recorded when the actor reads them or gets them from
- * a method. Other objects stay at the host: the actor sees a stand-in for each, and every use of it is recorded.
+ * a method. Other objects stay at the host: the actor sees a double for each, and every use of it is recorded.
  */
 export class RecordedResources {
   readonly #recorder: Recorder
   readonly #actor: string
-  readonly #standIns = new WeakMap<object, StandIn>()
-  readonly #callBacks = new WeakMap<object, StandIn>()
+  readonly #doubles = new WeakMap<object, Double>()
+  readonly #callBacks = new WeakMap<object, Double>()
   #count = 0
   #hasEnded = false
 
@@ -39,7 +39,7 @@ export class RecordedResources {
 
   /** @returns the value as the actor sees it */
   show(value: unknown): unknown {
-    return isPlain(value) ? value : this.#standIn(value as object).shown
+    return isPlain(value) ? value : this.#doubleOf(value as object).shown
   }
 
   /** Like `show`, but also records what the actor gets. */
@@ -47,17 +47,17 @@ export class RecordedResources {
     return this.#result({ name, digest: 0, callBacks: [] }, value)
   }
 
-  #standIn(real: object): StandIn {
-    let known = this.#standIns.get(real)
+  #doubleOf(real: object): Double {
+    let known = this.#doubles.get(real)
     if (known === undefined) {
       const number = this.#count++
-      this.#standIns.set(real, (known = { shown: this.#proxy(real, number), number }))
+      this.#doubles.set(real, (known = { shown: this.#proxy(real, number), number }))
       standsFor(known.shown, real)
     }
     return known
   }
 
-  /** The proxy's target is an empty object, so that frozen objects can have stand-ins too. */
+  /** The proxy's target is an empty object, so that frozen objects can have doubles too. */
   #proxy(real: object, number: number): object {
     const methods = new Map<PropertyKey, unknown>()
     const questions = new Map<PropertyKey, Question>()
@@ -99,9 +99,9 @@ export class RecordedResources {
   }
 
   #result(question: Question, value: unknown): unknown {
-    const result: Result = isPlain(value) ? { value } : { object: this.#standIn(value as object).number }
+    const result: Result = isPlain(value) ? { value } : { object: this.#doubleOf(value as object).number }
     this.#recorder.input(question, result)
-    return 'value' in result ? value : this.#standIn(value as object).shown
+    return 'value' in result ? value : this.#doubleOf(value as object).shown
   }
 
   /**

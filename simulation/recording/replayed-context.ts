@@ -4,7 +4,7 @@ import { type Log, silentLog } from '../../runtime/log.ts'
 import { type Metrics, silentMetrics } from '../../runtime/metrics/metrics.ts'
 import { digestOfValues } from './digest.ts'
 import type { ReplayedAnswers } from './replayed-answers.ts'
-import { markStandIn } from './replayed-resources.ts'
+import { registerDouble } from './replayed-resources.ts'
 
 /** A message that an actor sends in a replay. */
 export interface ReplayedMessage {
@@ -42,7 +42,7 @@ export class ReplayedContext implements Context {
     this.self = refTo(addressOf(this.thread, place.name))
     this.#answers = answers
     this.#sent = sent
-    markStandIn(this)
+    registerDouble(this)
   }
 
   now(): number {

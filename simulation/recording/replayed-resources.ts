@@ -4,15 +4,15 @@ import { type ReplayedAnswers, Unanswered } from './replayed-answers.ts'
 import type { RecordedResult, RecordedStep } from './step-reader.ts'
 import { isPlain } from './value-codec.ts'
 
-/** Every stand-in for an object of the host. */
-const standIns = new WeakSet<object>()
+/** Every double for an object of the host. */
+const doubles = new WeakSet<object>()
 
-export function isStandIn(value: object): boolean {
-  return standIns.has(value)
+export function isDouble(value: object): boolean {
+  return doubles.has(value)
 }
 
-export function markStandIn(value: object): void {
-  standIns.add(value)
+export function registerDouble(value: object): void {
+  doubles.add(value)
 }
 
 /** The resources of one incarnation in a replay. Each use returns the recorded result. */
@@ -71,7 +71,7 @@ export class ReplayedResources {
       this.#labels.set(number, label.replace(/^resources\./, ''))
       object = new Proxy({}, { get: (_, member) => this.#member(number, String(member)), set: () => true })
       this.#objects.set(number, object)
-      markStandIn(object)
+      registerDouble(object)
     }
     return object
   }
@@ -89,7 +89,7 @@ export class ReplayedResources {
 /** Whether the host may call this value back. Uses the same rule as `RecordedResources`. */
 function mayBeCalled(value: unknown): value is object {
   if ((typeof value !== 'object' && typeof value !== 'function') || value === null) return false
-  return !(isStandIn(value) || value instanceof Map || value instanceof Set || isPlain(value))
+  return !(isDouble(value) || value instanceof Map || value instanceof Set || isPlain(value))
 }
 
 function errorOf({ name, message, ...more }: { readonly name: string; readonly message: string }): Error {

@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
-import { epochOf, standInEpochs, uidOf, vnodeIdOf } from '../../model/versions/version-vector.ts'
+import { epochOf, fallbackEpochs, uidOf, vnodeIdOf } from '../../model/versions/version-vector.ts'
 import { type Epoch, reservedCounters } from '../dot-clock.ts'
 import { replaceFile } from './durable-file.ts'
 import { stateFile } from './state-files.ts'
@@ -76,7 +76,7 @@ export interface IdentityFile {
 /** Epochs are drawn from here on. The lower ones are counted, by the run that drew the uid and by earlier releases. */
 const drawnEpochMin = 2 ** 15
 /** Draws stop when half of their range is used, so that a free epoch is found at once. */
-const drawnMax = (standInEpochs - drawnEpochMin) / 2
+const drawnMax = (fallbackEpochs - drawnEpochMin) / 2
 /** A drawn epoch starts at a random counter below this, so that dots differ even if two runs draw the same epoch. */
 const firstCounters = 2 ** 20
 /** A resumed epoch starts at a counter that follows the clock. No run mints this fast, so it is above those of forgotten runs. */
@@ -278,7 +278,7 @@ export class HostIdentity {
     if (drawn.length + least - drawnEpochMin >= drawnMax)
       throw new RangeError(`the ${drawnMax} epochs of this host are used up: let it join again with an empty directory`)
     let epoch: number
-    do epoch = least + (this.#terms.randomUint32() % (standInEpochs - least))
+    do epoch = least + (this.#terms.randomUint32() % (fallbackEpochs - least))
     while (drawn.includes(epoch))
     const counter = this.#terms.randomUint32() % firstCounters
     return [

@@ -3,7 +3,7 @@ import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { flushFolder } from '../directory/durable-file.ts'
-import { hasMark } from '../directory/table-marks.ts'
+import { hasTableFlag } from '../directory/table-flags.ts'
 import {
   bySegment,
   logExtension,
@@ -44,17 +44,17 @@ const positionKey = summariesStart
 const packedNotice = 'needs >0.4'
 /** The same for a table with parts, which releases up to 0.6.0 would take for empty. */
 const dividedNotice = 'needs >0.6'
-/** The thread in the names of the marks. No host has that many. */
-const markThread = 65_534
-/** The mark with this number says that there is another one. A copy may miss that one while it is renamed. */
-const markedStep = 0
+/** The thread in the names of the step files. No host has that many. */
+const stepFileThread = 65_534
+/** The step file with this number says that there is another one. A copy may miss that one while it is renamed. */
+const witnessStep = 0
 
 /**
- * Whether a file of the log's folder is a mark: an empty file whose number is the table's step. It is named like a spare segment.
- * Releases that keep no position delete those before they write to the table, and so turn the check off.
+ * Whether a file of the log's folder is a step file: an empty file whose number is the table's step. It is named like a spare
+ * segment. Releases that keep no position delete those before they write to the table, and so turn the check off.
  */
-export function isMark(file: string): boolean {
-  return file.endsWith(spareExtension) && segmentNameOf(file)?.thread === markThread
+export function isStepFile(file: string): boolean {
+  return file.endsWith(spareExtension) && segmentNameOf(file)?.thread === stepFileThread
 }
 
 /** The segments in a data directory, in the order in which they must be applied. */
@@ -86,7 +86,7 @@ export function checkMissingTable(directory: string, isAlone: boolean): string |
   const missing = `${rootFile(directory).data} is missing`
   if (isAlone && segmentsIn(directory).length > 0)
     throw new Error(`${missing}, but the log has writes for it: move the table back, or move ${log} away to start without data`)
-  if (!readdirSync(log).some(isMark)) return undefined
+  if (!readdirSync(log).some(isStepFile)) return undefined
   return `${missing}, so the host starts with an empty table: see docs/storage.md#files-that-change-while-in-use`
 }
 
@@ -112,7 +112,8 @@ function mixedFiles(directory: string, evidence: string): string {
 /**
  * Ties the table and the log's folder together, so that files from different times are noticed. Each of these is durable before
  * the next: a segment; its records, led by a note that it was begun; the next step in the table; that step in the name of the
- * mark; the removal of the segment. So after a crash the mark is at most one step behind, and the segments continue the table.
+ * step file; the removal of the segment. So after a crash the step file is at most one step behind, and the segments continue the
+ * table.
  */
 export class LogPosition {
   readonly #directory: string
@@ -121,8 +122,8 @@ export class LogPosition {
   /** As in the table; undefined if an earlier release wrote that, or the entry is damaged. */
   #position: Position | undefined
   readonly #isDamaged: boolean
-  /** The step in the name of the mark; undefined while the folder has none that can be trusted. */
-  #marked: number | undefined
+  /** The step in the name of the step file; undefined while the folder has none that can be trusted. */
+  #filedStep: number | undefined
 
   /** @param commit resolves once the change is durable */
   constructor(directory: string, table: Table, commit: (change: TableChange) => Promise<void>) {
@@ -135,16 +136,16 @@ export class LogPosition {
 
   /** Call it before the first recovery, unless the table is new. @throws {Error} if no crash can have left these files */
   async check(): Promise<void> {
-    const [first, ...steps] = this.#marks()
-    if (first !== markedStep || this.#isDamaged) return
+    const [first, ...steps] = this.#filedSteps()
+    if (first !== witnessStep || this.#isDamaged) return
     const evidence = await this.#mismatch(steps, segmentsIn(this.#directory))
     if (evidence !== undefined) throw new Error(mixedFiles(this.#directory, evidence))
-    this.#marked = this.#position && steps.findLast(step => step <= this.#position!.step)
+    this.#filedStep = this.#position && steps.findLast(step => step <= this.#position!.step)
   }
 
   /** Whether the table has all of a segment. Its file may have been away and come back, and would then undo later writes. */
   holds(name: SegmentName): boolean {
-    return this.#marked !== undefined && isDone(name, this.#position ?? firstPosition)
+    return this.#filedStep !== undefined && isDone(name, this.#position ?? firstPosition)
   }
 
   /** Reads a segment whose thread has ended. @param next the one after it in `segmentsIn` */
@@ -152,7 +153,7 @@ export class LogPosition {
     const isEnded = next !== undefined && isBefore(name, next) && !startsSeries(next)
     const path = join(logDirectory(this.#directory), segmentFile(name))
     // A floor must not reach a part that has lost the records below it.
-    const followsLoss = this.#lossBefore(name) !== undefined || hasMark(this.#directory, 'accept-loss')
+    const followsLoss = this.#lossBefore(name) !== undefined || hasTableFlag(this.#directory, 'accept-loss')
     return await readSegment(path, name, { isEnded, followsLoss })
   }
 
@@ -163,7 +164,7 @@ export class LogPosition {
 
   /** Moves a durable segment to the table. Its file may be removed afterwards. @param apply commits its records */
   async advance(name: SegmentName, { entries, damage }: SegmentContent, apply: () => Promise<void>): Promise<void> {
-    await this.#moveMark()
+    await this.#moveStepFile()
     // A failed segment that this one replaces must not come back after a power loss.
     if (startsSeries(name)) await flushFolder(logDirectory(this.#directory))
     const before = this.#position ?? firstPosition
@@ -175,7 +176,7 @@ export class LogPosition {
     await Promise.all(commits)
     const done = loss === undefined ? { ...before.done, [name.thread]: name.number } : before.done
     await this.#save({ ...begun, done, step: begun.step + 1, last: { name, entries, isDone: true } })
-    await this.#moveMark()
+    await this.#moveStepFile()
   }
 
   /**
@@ -188,14 +189,14 @@ export class LogPosition {
     const reset = (byThread: Position['done']): Position['numbers'] =>
       thread === undefined ? {} : { ...byThread, [thread]: last(thread) }
     try {
-      await this.#moveMark()
+      await this.#moveStepFile()
       await this.#save({ step: step + 1, generation, numbers: reset(numbers), done: reset(generation === before ? done : {}) })
-      this.#marked ??= step + 1
-      await this.#moveMark()
+      this.#filedStep ??= step + 1
+      await this.#moveStepFile()
     } catch {
       // A host must start on a full disk too. Its files are then not checked at the next start.
-      this.#marked = undefined
-      await this.#moveMark()
+      this.#filedStep = undefined
+      await this.#moveStepFile()
     }
   }
 
@@ -204,19 +205,19 @@ export class LogPosition {
     if (this.#position !== undefined) await this.#save(this.#position)
   }
 
-  /** Updates the marks, which another program may have removed or put back. Call it between segments. */
-  async repairMarks(): Promise<void> {
-    if (this.#marked !== undefined) await this.#moveMark()
+  /** Updates the step files, which another program may have removed or put back. Call it between segments. */
+  async repairStepFiles(): Promise<void> {
+    if (this.#filedStep !== undefined) await this.#moveStepFile()
   }
 
-  /** @param steps those of the marks */
+  /** @param steps those of the step files */
   async #mismatch(steps: readonly number[], segments: readonly SegmentName[]): Promise<string | undefined> {
     if (this.#position === undefined) return segments.length === 0 ? undefined : 'the table is older than the log'
     const { step, last } = this.#position
     const hasLast = last !== undefined && segments.some(name => bySegment(name, last.name) === 0)
     const mayLag = last === undefined || (last.isDone && hasLast)
     const pending = segments.filter(name => !isDone(name, this.#position!))
-    // Further marks do no harm without segments: a copy was laid over a host that had stopped cleanly.
+    // Further step files do no harm without segments: a copy was laid over a host that had stopped cleanly.
     const fits = steps.includes(step) || (mayLag && steps.includes(step - 1))
     if (!fits || (steps.length > 1 && pending.length > 0))
       return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
@@ -230,57 +231,57 @@ export class LogPosition {
   }
 
   async #save(position: Position): Promise<void> {
-    const notice = hasParts(this.#directory) ? dividedNotice : hasMark(this.#directory, 'packed') ? packedNotice : ''
+    const notice = hasParts(this.#directory) ? dividedNotice : hasTableFlag(this.#directory, 'packed') ? packedNotice : ''
     const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(notice + JSON.stringify(position))])
     bytes.writeUInt32LE(crc32(bytes.subarray(4)))
     await this.#commit([positionKey, bytes])
     this.#position = position
   }
 
-  /** Brings the marks to the table's step, or removes them if they cannot be trusted. It also succeeds on a full disk. */
-  async #moveMark(): Promise<void> {
+  /** Brings the step files to the table's step, or removes them if they cannot be trusted. It also succeeds on a full disk. */
+  async #moveStepFile(): Promise<void> {
     const { step } = this.#position ?? firstPosition
     this.#checkFolder()
-    const marks = this.#marks()
-    if (this.#marked === undefined) return await this.#removeMarks(marks)
-    const own = [step, this.#marked].find(mark => marks.includes(mark))
-    await this.#removeMarks(marks.filter(mark => mark !== own && mark !== markedStep))
-    if (own !== undefined && this.#marked !== step) {
+    const filed = this.#filedSteps()
+    if (this.#filedStep === undefined) return await this.#removeStepFiles(filed)
+    const own = [step, this.#filedStep].find(number => filed.includes(number))
+    await this.#removeStepFiles(filed.filter(number => number !== own && number !== witnessStep))
+    if (own !== undefined && this.#filedStep !== step) {
       await rename(this.#pathOf(own), this.#pathOf(step))
       await flushFolder(logDirectory(this.#directory))
     }
-    this.#marked = step
+    this.#filedStep = step
     try {
-      if (own === undefined) await this.#writeMark(step)
-      if (!marks.includes(markedStep)) await this.#writeMark(markedStep)
+      if (own === undefined) await this.#writeStepFile(step)
+      if (!filed.includes(witnessStep)) await this.#writeStepFile(witnessStep)
     } catch {
       // With only one of them, the next start would be refused.
-      await this.#removeMarks(this.#marks())
+      await this.#removeStepFiles(this.#filedSteps())
     }
   }
 
-  async #writeMark(mark: number): Promise<void> {
+  async #writeStepFile(number: number): Promise<void> {
     this.#checkFolder()
-    await writeFile(this.#pathOf(mark), '')
+    await writeFile(this.#pathOf(number), '')
     await flushFolder(logDirectory(this.#directory))
   }
 
-  async #removeMarks(marks: readonly number[]): Promise<void> {
-    for (const mark of marks) {
+  async #removeStepFiles(filed: readonly number[]): Promise<void> {
+    for (const number of filed) {
       this.#checkFolder()
-      await rm(this.#pathOf(mark), { force: true })
+      await rm(this.#pathOf(number), { force: true })
       await flushFolder(logDirectory(this.#directory))
     }
   }
 
-  /** The numbers of the marks, ascending. */
-  #marks(): number[] {
-    const files = readdirSync(logDirectory(this.#directory)).filter(isMark)
+  /** The numbers of the step files, ascending. */
+  #filedSteps(): number[] {
+    const files = readdirSync(logDirectory(this.#directory)).filter(isStepFile)
     return files.sort().map(file => segmentNameOf(file)!.number)
   }
 
   #pathOf(step: number): string {
-    const file = segmentFile({ generation: 0, thread: markThread, number: step })
+    const file = segmentFile({ generation: 0, thread: stepFileThread, number: step })
     return join(logDirectory(this.#directory), file.replace(logExtension, spareExtension))
   }
 }

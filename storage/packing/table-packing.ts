@@ -1,6 +1,6 @@
 import { assert } from '../../model/assertion.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
-import { hasMark, removeMark, setMark } from '../directory/table-marks.ts'
+import { hasTableFlag, removeTableFlag, setTableFlag } from '../directory/table-flags.ts'
 import { CorruptRecord } from '../record-store.ts'
 import { framedRecord, hasPackedFlag } from '../records/record.ts'
 import { inflatedPayload, type TableCompression } from '../table/table-compression.ts'
@@ -18,7 +18,7 @@ const surelyBestBytes = 1_024
 
 /** What packing needs from the host. */
 export interface PackingHost {
-  /** Resolves once the directory's version durably follows the mark `packed`. */
+  /** Resolves once the directory's version durably follows the flag `packed`. */
   restateVersion(): Promise<void>
   /** A damaged copy of a dictionary was written again. */
   repaired(bucket: string): void
@@ -59,9 +59,9 @@ export class TablePacking {
     this.#compression = compression
     this.#host = host
     this.dictionaries = new TableDictionaries(writer, records.format)
-    this.#isOn = this.isPossible && hasMark(directory, 'packs')
+    this.#isOn = this.isPossible && hasTableFlag(directory, 'packs')
     // A tool may have left the empty file out of a copy.
-    if (this.dictionaries.names().length > 0 && !hasMark(directory, 'packed')) setMark(directory, 'packed')
+    if (this.dictionaries.names().length > 0 && !hasTableFlag(directory, 'packed')) setTableFlag(directory, 'packed')
   }
 
   get isPossible(): boolean {
@@ -70,8 +70,8 @@ export class TablePacking {
 
   async turn(isOn: boolean): Promise<void> {
     assert(!isOn || this.isPossible, 'packing is turned on only with compression')
-    if (isOn) setMark(this.#directory, 'packs')
-    else await removeMark(this.#directory, 'packs')
+    if (isOn) setTableFlag(this.#directory, 'packs')
+    else await removeTableFlag(this.#directory, 'packs')
     this.#isOn = isOn
     this.#samples = new BucketSamples()
   }
@@ -148,7 +148,7 @@ export class TablePacking {
   /** @returns false if it failed, which must not hold up a segment */
   async #raiseVersion(): Promise<boolean> {
     try {
-      setMark(this.#directory, 'packed')
+      setTableFlag(this.#directory, 'packed')
       await this.#host!.restateVersion()
       return true
     } catch (error) {
@@ -159,7 +159,7 @@ export class TablePacking {
 
   async lowerVersion(): Promise<void> {
     assert(!this.#isOn && this.dictionaries.names().length === 0, 'the version is lowered last')
-    await removeMark(this.#directory, 'packed')
+    await removeTableFlag(this.#directory, 'packed')
     await this.#host?.restateVersion()
   }
 

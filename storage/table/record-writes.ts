@@ -8,7 +8,7 @@ import type { NewRecord, TablePacking } from '../packing/table-packing.ts'
 import type { AttemptCommits } from './attempt-commits.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import { commitLanes, inLanes } from './pool-lanes.ts'
-import { type Layout, layoutAfter, layoutEntries, stampEntry } from './table-layout.ts'
+import { type Layout, layoutAfter, layoutEntries, labelEntry } from './table-layout.ts'
 import { mapProblem, type TableFigures } from './table-map.ts'
 import type { SummaryWriter, TableChange } from './table-summaries.ts'
 import { tablePrefix } from './table.ts'
@@ -107,7 +107,7 @@ export class RecordWrites {
 
   /**
    * Changes files so that a start notices if one of them is of another time. In a divided table, each of these is durable before
-   * the next: the root's note that the step has begun; the records, each part's ending with its stamp; the root's list of stamps.
+   * the next: the root's note that the step has begun; the records, each part's ending with its label; the root's list of labels.
    */
   async #step(files: readonly WrittenFile[], isBehind: boolean, write: (file: WrittenFile) => Promise<void>): Promise<void> {
     const { table, commits, budget } = this.#terms
@@ -149,14 +149,14 @@ export class RecordWrites {
     }
   }
 
-  /** A part gets all batches of a step in one call, since its stamp is committed with their last records. */
+  /** A part gets all batches of a step in one call, since its label is committed with their last records. */
   async #write(file: WrittenFile, batches: readonly Batch[]): Promise<void> {
     const commits = this.#terms.commits.of(file)
     const { layout } = this.#terms.table
-    const stamp = layout === undefined ? [] : [stampEntry(layout, file.part!, layout.step + 1)]
+    const label = layout === undefined ? [] : [labelEntry(layout, file.part!, layout.step + 1)]
     const pairs = batches.flatMap(batch => batch.keys.toSorted().map(key => ({ batch, key })))
     let left = pairs.length
-    if (left === 0) return await commits.write(stamp)
+    if (left === 0) return await commits.write(label)
     const slices = commits.slices(
       pairs,
       ({ batch, key }) => batch.bytesOf(key),
@@ -169,7 +169,7 @@ export class RecordWrites {
         changes = changes.concat(file.spacers.missing(batch.partition), await this.#changesOf(file, batch, keys))
       }
       left -= slice.length
-      await commits.write(left === 0 ? changes.concat(stamp) : changes)
+      await commits.write(left === 0 ? changes.concat(label) : changes)
       await this.#terms.packing.learn()
       // The rest of the partition builds on the summary of this slice, so this slice must not fail after it.
       if (this.#bytes <= commitBytesMax && left === 0) continue

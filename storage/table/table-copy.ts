@@ -11,7 +11,7 @@ import { commitLanes, inLanes } from './pool-lanes.ts'
 import { freeRemovedFile } from './removed-file.ts'
 import { baseSpacer } from './spacers.ts'
 import { changeBytes, TableCommits } from './table-commits.ts'
-import { type Layout, layoutEntries, partitionOfEntry, stampEntry } from './table-layout.ts'
+import { type Layout, layoutEntries, partitionOfEntry, labelEntry } from './table-layout.ts'
 import { bytesIn, rootMapFor, type TableFigures, type TableMap } from './table-map.ts'
 import type { TableChange } from './table-summaries.ts'
 import {
@@ -90,7 +90,7 @@ export class TableCopy {
       // LMDB allocates 2 MiB of zeros for each. Opened in one turn, most get fresh memory, which then stays untouched.
       const targets = files.map(file => this.#add(file, map, true))
       await this.#addEntries(root, layoutEntries(root.table, layout))
-      for (const [part, target] of targets.entries()) await this.#addEntries(target, [baseSpacer, stampEntry(layout, part, 0)])
+      for (const [part, target] of targets.entries()) await this.#addEntries(target, [baseSpacer, labelEntry(layout, part, 0)])
     }
     for (const { paths } of this.#targets) await chmod(paths.data, mode)
     this.#pinned = new PinnedFiles(this.#targets.flatMap(({ paths }) => [paths.data, paths.lock]))

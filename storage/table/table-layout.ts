@@ -7,7 +7,7 @@ import { type Table, type TableKey, tablePrefix, tablePrefixCharacters } from '.
 
 /*
  * A table is one file, or is divided into a root and parts. A part has the records, spacers and summaries of its partitions. The
- * root has the log's position, the dictionaries, and the layout. Each part has a stamp, which the layout repeats.
+ * root has the log's position, the dictionaries, and the layout. Each part has a label, which the layout repeats.
  * @see docs/decisions/0064-parts.md
  */
 
@@ -31,7 +31,7 @@ export interface Layout {
   readonly runs?: readonly (number | null)[]
 }
 
-interface Stamp {
+interface PartLabel {
   readonly id: string
   readonly part: number
   readonly step: number
@@ -44,7 +44,7 @@ const beyondScans = '\xff\xff\xff\xff\xff'
 /** Two copies, each on a page of its own. */
 const layoutKeys: readonly TableKey[] = [0, 0xffff].map(partition => `${tablePrefix(partition)}${beyondScans}l`)
 /** It lies on the page of the summaries, which each commit writes anyway. */
-const stampKey: TableKey = `${tablePrefix(0xffff)}${beyondScans}p`
+const labelKey: TableKey = `${tablePrefix(0xffff)}${beyondScans}p`
 
 export function newLayout(partitions: number, parts: number): Layout {
   const [steps, run] = [Array.from({ length: parts }, () => 0), newRun()]
@@ -77,31 +77,31 @@ export function layoutEntries(root: Table, layout: Layout): TableChange[] {
 }
 
 /** Commit it with the last of a step's changes to the part. */
-export function stampEntry({ id, run }: Layout, part: number, step: number): TableChange {
-  return entryOf(stampKey, JSON.stringify({ id, part, step, run } satisfies Stamp))
+export function labelEntry({ id, run }: Layout, part: number, step: number): TableChange {
+  return entryOf(labelKey, JSON.stringify({ id, part, step, run } satisfies PartLabel))
 }
 
 /** A part with this fault is intact, but the root may lack the dictionaries of its records. */
 export const newerFault = 'is newer than the rest of the table'
 
-/** The layout of a new run. It lists the stamps that these parts have, also those of a step that was interrupted. */
+/** The layout of a new run. It lists the labels that these parts have, also those of a step that was interrupted. */
 export function layoutOver(layout: Layout, parts: ReadonlyMap<number, Table>): Layout {
-  const stamps = new Map([...parts].map(([part, table]) => [part, entryIn<Stamp>(table, stampKey)!]))
-  const steps = layout.steps.map((step, part) => stamps.get(part)?.step ?? step)
-  const runs = layout.steps.map((_, part) => stamps.get(part)?.run ?? layout.runs?.[part] ?? null)
+  const labels = new Map([...parts].map(([part, table]) => [part, entryIn<PartLabel>(table, labelKey)!]))
+  const steps = layout.steps.map((step, part) => labels.get(part)?.step ?? step)
+  const runs = layout.steps.map((_, part) => labels.get(part)?.run ?? layout.runs?.[part] ?? null)
   return { ...layout, steps, runs, run: newRun() }
 }
 
 /** A part may be ahead by the step that was interrupted. @returns why the file is not this part; undefined if it is */
-export function stampFault(table: Table, layout: Layout, part: number): string | undefined {
-  const stamp = entryIn<Stamp>(table, stampKey)
-  if (stamp === undefined) return 'has no intact stamp'
-  if (stamp.id !== layout.id) return 'belongs to another table'
-  if (stamp.part !== part) return `is part ${stamp.part}`
-  if (stamp.step < layout.steps[part]!) return 'is older than the rest of the table'
-  if (stamp.step > layout.step + (layout.isBegun === true ? 1 : 0)) return newerFault
-  const isListed = stamp.step === layout.steps[part] && stamp.run === layout.runs?.[part]
-  return isListed || stamp.run === layout.run || stamp.run === undefined ? undefined : 'belongs to a copy of this table'
+export function labelFault(table: Table, layout: Layout, part: number): string | undefined {
+  const label = entryIn<PartLabel>(table, labelKey)
+  if (label === undefined) return 'has no intact label'
+  if (label.id !== layout.id) return 'belongs to another table'
+  if (label.part !== part) return `is part ${label.part}`
+  if (label.step < layout.steps[part]!) return 'is older than the rest of the table'
+  if (label.step > layout.step + (layout.isBegun === true ? 1 : 0)) return newerFault
+  const isListed = label.step === layout.steps[part] && label.run === layout.runs?.[part]
+  return isListed || label.run === layout.run || label.run === undefined ? undefined : 'belongs to a copy of this table'
 }
 
 /** The partition whose part holds an entry. @returns undefined for an entry of the root */

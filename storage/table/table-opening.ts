@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { flushFolder } from '../directory/durable-file.ts'
-import { hasMark, markFile, setMark } from '../directory/table-marks.ts'
+import { hasTableFlag, tableFlagFile, setTableFlag } from '../directory/table-flags.ts'
 import { LogPosition } from '../log/log-position.ts'
 import { damagedExtension } from '../log/log-segment.ts'
 import { prepareLockFiles } from './lock-files.ts'
@@ -13,8 +13,8 @@ import {
   layoutOver,
   newerFault,
   partDescriptors,
-  stampEntry,
-  stampFault
+  labelEntry,
+  labelFault
 } from './table-layout.ts'
 import type { TableMap } from './table-map.ts'
 import type { TableChange } from './table-summaries.ts'
@@ -106,7 +106,7 @@ async function withParts(
     for (const [part, file] of files.entries()) {
       if (faults.has(part)) continue
       const table = openFile(file, map, 'write')
-      const fault = stampFault(table, saved, part)
+      const fault = labelFault(table, saved, part)
       if (fault !== undefined) faults.set(part, `${file.data} ${fault}`)
       if (fault === undefined || fault === newerFault) tables.set(part, table)
       else await table.close()
@@ -135,20 +135,20 @@ async function withParts(
 }
 
 /**
- * The mark stays until the log is recovered: see `LogPosition.readLeftover`.
+ * The flag stays until the log is recovered: see `LogPosition.readLeftover`.
  * @param isRootSuspect the right root may still make the table whole, so only the operator decides
  */
 function acceptLoss(directory: string, faults: readonly string[], isRootSuspect: boolean, losses: PartLosses | undefined): void {
-  if (losses === undefined || !((losses.hasCopies && !isRootSuspect) || hasMark(directory, 'accept-loss'))) {
+  if (losses === undefined || !((losses.hasCopies && !isRootSuspect) || hasTableFlag(directory, 'accept-loss'))) {
     const others = faults.length === 1 ? '' : `, and ${faults.length - 1} other parts of the table cannot be used either`
     const ways = isRootSuspect
       ? `put back the files that belong together with ${rootFile(directory).data}, or ${refillOrRestore}`
       : 'put the right files back, or restore a backup'
-    const consent = `To go on with the keys that can be read, create the empty file ${markFile(directory, 'accept-loss')}`
+    const consent = `To go on with the keys that can be read, create the empty file ${tableFlagFile(directory, 'accept-loss')}`
     throw new Error(`${faults[0]}${others}: ${ways}. ${consent}`)
   }
   losses.lost(faults)
-  setMark(directory, 'accept-loss')
+  setTableFlag(directory, 'accept-loss')
 }
 
 async function commit(commits: TableCommits, changes: readonly TableChange[]): Promise<void> {
@@ -173,7 +173,7 @@ async function emptyPart(directory: string, layout: Layout, part: number, map: T
   await prepareLockFiles([file])
   const table = openFile(file, map, 'write')
   await commit(new TableCommits(table, file.data, { parts: layout.steps.length }), [
-    stampEntry(layout, part, layout.steps[part]!)
+    labelEntry(layout, part, layout.steps[part]!)
   ])
   for (const folder of [partsDirectory(directory), tableDirectory(directory)]) await flushFolder(folder)
   return table

@@ -26,48 +26,52 @@ export const summariesStart: TableKey = '\xff\xff\xff\xff'
 export const stepRecords = 512
 /** So many keys of one partition are probably new, as in a transfer. Listing the few that are not saves a lookup for each. */
 const bulkKeysMin = 64
-/** The thread in the name of the stamp. No host has that many. */
-const stampThread = 65_535
+/** The thread in the name of the seed file. No host has that many. */
+const seedThread = 65_535
 
 /** A write for the table; an entry without bytes is removed. */
 export type TableChange = readonly [key: TableKey, bytes: Buffer | undefined]
 
 /**
- * Whether a file of the log's folder is the stamp: an empty file whose number seeds the checksums of all summaries. It is named
- * like a spare segment. Releases that keep no summaries delete those before they write to the table, and so invalidate them all.
+ * Whether a file of the log's folder is the seed file: an empty file whose number seeds the checksums of all summaries. It is
+ * named like a spare segment. Releases that keep no summaries delete those before they write to the table, and so invalidate them
+ * all.
  */
-export function isStamp(file: string): boolean {
-  return file.endsWith(spareExtension) && segmentNameOf(file)?.thread === stampThread
+export function isSeedFile(file: string): boolean {
+  return file.endsWith(spareExtension) && segmentNameOf(file)?.thread === seedThread
 }
 
-/** @returns undefined if the directory has no stamp, or several */
-export function directoryStampOf(directory: string): number | undefined {
-  const [file, other] = readdirSync(logDirectory(directory)).filter(isStamp)
+/** @returns undefined if the directory has no seed file, or several */
+export function summarySeedOf(directory: string): number | undefined {
+  const [file, other] = readdirSync(logDirectory(directory)).filter(isSeedFile)
   return file === undefined || other !== undefined ? undefined : segmentNameOf(file)!.number
 }
 
-/** Creates the stamp if it is missing. @returns undefined if the disk refuses; no summary is then kept until the next start */
-export function ensureStamp(directory: string): number | undefined {
-  if (directoryStampOf(directory) !== undefined) return directoryStampOf(directory)
+/**
+ * Creates the seed file if it is missing.
+ * @returns undefined if the disk refuses; no summary is then kept until the next start
+ */
+export function ensureSummarySeed(directory: string): number | undefined {
+  if (summarySeedOf(directory) !== undefined) return summarySeedOf(directory)
   const log = logDirectory(directory)
-  const name = segmentFile({ generation: 0, thread: stampThread, number: randomInt(1, 2 ** 32) })
+  const name = segmentFile({ generation: 0, thread: seedThread, number: randomInt(1, 2 ** 32) })
   try {
-    for (const file of readdirSync(log).filter(isStamp)) rmSync(join(log, file))
+    for (const file of readdirSync(log).filter(isSeedFile)) rmSync(join(log, file))
     writeFileSync(join(log, name.replace(logExtension, spareExtension)), '')
   } catch {
     return undefined
   }
-  return directoryStampOf(directory)
+  return summarySeedOf(directory)
 }
 
 /** Reads the summaries of a table. Each call sees one state of the table, which the caller passes. */
 export class TableSummaries {
-  protected readonly stamp: number | undefined
+  protected readonly seed: number | undefined
   protected readonly records: TableRecords
 
   /** @param format that of the records; summaries are not encrypted */
-  constructor(stamp: number | undefined, format: RecordFormat, rootOf?: RootOf) {
-    this.stamp = stamp
+  constructor(seed: number | undefined, format: RecordFormat, rootOf?: RootOf) {
+    this.seed = seed
     this.records = new TableRecords(format, rootOf)
   }
 
@@ -116,7 +120,7 @@ export class TableSummaries {
   }
 
   protected seedOf(name: string): Key {
-    return `${this.stamp} ${name}` as Key
+    return `${this.seed} ${name}` as Key
   }
 }
 
@@ -143,7 +147,7 @@ export class SummaryWriter extends TableSummaries {
     const buckets = new Set<string>()
     for (const key of keys) if (key > systemKeysEnd) buckets.add(bucketOf(key))
     const present = keys.length < bulkKeysMin ? undefined : fewKeysIn(table, partition, keys[0]!, keys.at(-1)!)
-    let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
+    let summary = buckets.size === 0 || this.seed === undefined ? undefined : this.read(table, partition, buckets)
     let savedBytes = 0
     return {
       /** @param framed empty for an erasure @param payload spares reading it */
@@ -192,7 +196,7 @@ export class SummaryWriter extends TableSummaries {
 
   /** Counts the next records of a partition. @returns the outcome, and what to commit before it is reported */
   recount(table: Table, partition: number): [Recount, TableChange[]] {
-    if (this.stamp === undefined) return ['failed', []]
+    if (this.seed === undefined) return ['failed', []]
     const recount = this.#recounts.get(partition) ?? { summary: new Summary(), after: systemKeysEnd, savedBytes: 0 }
     const { summary } = recount
     this.#recounts.set(partition, recount)

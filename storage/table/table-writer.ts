@@ -12,14 +12,14 @@ import { Compaction, type CompactionOptions } from './compaction.ts'
 import { diskSpaceLater } from '../directory/disk-space.ts'
 import { Reserve } from '../directory/reserve.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
-import { hasMark, removeMark, setMark } from '../directory/table-marks.ts'
+import { hasTableFlag, removeTableFlag, setTableFlag } from '../directory/table-flags.ts'
 import { repack } from '../packing/repacking.ts'
 import { type NewRecord, type PackingHost, TablePacking } from '../packing/table-packing.ts'
 import { TableRecords } from '../packing/table-records.ts'
 import { DiskBudget } from './disk-budget.ts'
 import { PartSweeper } from './part-sweeper.ts'
 import { RecordWrites } from './record-writes.ts'
-import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
+import { isStepFile, LogPosition, segmentsIn } from '../log/log-position.ts'
 import {
   damagedExtension,
   logExtension,
@@ -34,7 +34,7 @@ import { type DamageListener, SealedSegments } from '../log/sealed-segments.ts'
 import { storageFault } from '../storage-fault.ts'
 import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
 import { openWrittenTable, type PartLosses } from './table-opening.ts'
-import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
+import { ensureSummarySeed, isSeedFile, SummaryWriter, type TableChange } from './table-summaries.ts'
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
 import { logDirectory, rootFile, type Table } from './table.ts'
 import type { WrittenFile, WrittenTable } from './written-table.ts'
@@ -153,7 +153,7 @@ export class TableWriter {
     this.#position = new LogPosition(options.directory, table.root.table, change => commit([change]))
     const rootOf = (): Table | undefined => table.layout && table.root.table
     const records = new TableRecords(options.format ?? plainFormat, rootOf)
-    this.#summaries = new SummaryWriter(ensureStamp(options.directory), records.format, rootOf)
+    this.#summaries = new SummaryWriter(ensureSummarySeed(options.directory), records.format, rootOf)
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
     this.#packing = new TablePacking(options.directory, { table, commit }, records, this.#compression, options.packing)
     this.#waiting = new WaitingSegments(options.directory)
@@ -186,7 +186,7 @@ export class TableWriter {
     return this.#inOrder(async () => {
       if (!this.#isTableNew) await this.#position.check()
       const report = await this.#attempt(() => this.#recover(undefined))
-      if (hasMark(this.#directory, 'accept-loss')) await removeMark(this.#directory, 'accept-loss')
+      if (hasTableFlag(this.#directory, 'accept-loss')) await removeTableFlag(this.#directory, 'accept-loss')
       await this.#attempt(() => this.#packing.repair())
       return report
     })
@@ -321,7 +321,7 @@ export class TableWriter {
     assert(this.#running === undefined, 'the table is closed only between attempts')
     await this.#putBack(undefined)
     this.#waiting.close()
-    await this.#position.repairMarks().catch(() => {})
+    await this.#position.repairStepFiles().catch(() => {})
     await this.#table.close()
   }
 
@@ -441,11 +441,11 @@ export class TableWriter {
     const total = { segments: 0, batches: 0, entries: 0, tornTails: 0, damage: [] as string[] }
     for (const file of readdirSync(logDirectory(this.#directory))) {
       const name = segmentNameOf(file)
-      if (name === undefined || isStamp(file) || isMark(file) || (thread !== undefined && name.thread !== thread)) continue
+      if (name === undefined || isSeedFile(file) || isStepFile(file) || (thread !== undefined && name.thread !== thread)) continue
       if (file.endsWith(spareExtension)) await rm(join(logDirectory(this.#directory), file), { force: true })
     }
     await this.#putBack(thread)
-    await this.#position.repairMarks()
+    await this.#position.repairStepFiles()
     // A file of an earlier run may have come back since the start.
     const isOwn = (name: SegmentName): boolean => name.thread === thread && name.generation >= (this.#generation ?? 0)
     const inOrder = segmentsIn(this.#directory).filter(name => thread === undefined || isOwn(name))
@@ -545,7 +545,7 @@ export async function startTableWriter(options: TableWriterOptions): Promise<Sta
   const { directory } = options
   const isTableNew = !existsSync(rootFile(directory).data)
   const table = await openWrittenTable(directory, options.partLosses)
-  if (isTableNew && options.packing !== undefined) for (const mark of ['packs', 'divides'] as const) setMark(directory, mark)
+  if (isTableNew && options.packing !== undefined) for (const flag of ['packs', 'divides'] as const) setTableFlag(directory, flag)
   const writer = new TableWriter(options, table, isTableNew)
   try {
     return { writer, report: await writer.recover() }

@@ -60,14 +60,14 @@ for (const form of ['a token', 'a client'] as const) {
         const [home, abroad] = twoDatacenters(usual, () => numbers.next().value / 100)
         const at = sessionIn(form)
         let seen: string[] = []
-        let mayBeOnStandIn = false
+        let mayBeOnFallback = false
         let hasForeignValues = false
         for (const [turn, [what, hosts]] of drawn.entries()) {
           if (what === 'away' || what === 'back') home.away = what === 'away' ? hosts : []
-          // The session cannot tell whether owners have a version that a stand-in wrote, or may have got from abroad.
+          // The session cannot tell whether owners have a version that a fallback wrote, or may have got from abroad.
           const owners = home.ownersOf(key).filter(owner => !home.away.includes(owner))
           hasForeignValues ||= what === 'replicate'
-          mayBeOnStandIn ||= owners.length < (hasForeignValues && what.startsWith('get') ? 3 : 1)
+          mayBeOnFallback ||= owners.length < (hasForeignValues && what.startsWith('get') ? 3 : 1)
           if (what === 'another puts' || what === 'put abroad') await put(what === 'put abroad' ? abroad : home, `${turn}`)
           if (what === 'put') await put(at(home), `${turn}`).then(() => seen.push(`${turn}`))
           if (what === 'replicate') home.repair(key, abroad.copiesOf(key))
@@ -77,7 +77,7 @@ for (const form of ['a token', 'a client'] as const) {
           }
           if (!what.startsWith('get')) continue
           const values = await valuesIn(at(home), what === 'get' ? {} : { level: 'one' })
-          if (values === undefined && home.away.length === 0 && !mayBeOnStandIn) throw new Error(`read ${turn} was refused`)
+          if (values === undefined && home.away.length === 0 && !mayBeOnFallback) throw new Error(`read ${turn} was refused`)
           if (seen.some(value => values?.includes(value) === false)) throw new Error(`read ${turn} is stale`)
           seen = values ?? seen
         }
@@ -97,13 +97,13 @@ for (const form of ['a token', 'a client'] as const) {
     t.strictSame(await valuesIn(at(home)), ['theirs', 'mine'])
   })
 
-  for (const writer of ['a stand-in', 'an owner that lost it'])
+  for (const writer of ['a fallback', 'an owner that lost it'])
     t.test(`session in ${form}: it read abroad what ${writer} wrote here → the older value is refused`, async t => {
       const [home, abroad] = twoDatacenters(1, () => 0)
       const at = sessionIn(form)
       await put(home, 'older')
       const flushed = home.copiesOf(key)
-      if (writer === 'a stand-in') home.away = home.ownersOf(key)
+      if (writer === 'a fallback') home.away = home.ownersOf(key)
       await put(home, 'newer')
       abroad.repair(key, home.copiesOf(key))
       home.away = []

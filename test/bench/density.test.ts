@@ -6,7 +6,7 @@ import { applyLogs, compareTables, differingAmong, fillTables, tableKeyOf, withT
 import { keysOf } from '../../bench/peers/workload.ts'
 import { plainFormat } from '../../storage/records/record.ts'
 import { openTableForWriting } from '../../storage/table/table.ts'
-import { directoryStampOf, TableSummaries } from '../../storage/table/table-summaries.ts'
+import { summarySeedOf, TableSummaries } from '../../storage/table/table-summaries.ts'
 
 t.test('density: filled tables → equal, with summaries; a missing, a changed and an extra record → each is found', async t => {
   const directories = [0, 1, 2].map(() => mkdtempSync(join(tmpdir(), 'carillon-density-')))
@@ -16,7 +16,7 @@ t.test('density: filled tables → equal, with summaries; a missing, a changed a
   await fillTables(directories, keys, () => Uint8Array.of(1))
   await withTables(directories, tables => {
     t.same(compareTables(tables), { pairs: 200, differing: 0 })
-    t.ok(new TableSummaries(directoryStampOf(directories[2]!), plainFormat).read(tables[2]!, 0)?.total('live'))
+    t.ok(new TableSummaries(summarySeedOf(directories[2]!), plainFormat).read(tables[2]!, 0)?.total('live'))
   })
 
   const tables = directories.map(openTableForWriting)

@@ -4,7 +4,7 @@ import t from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { sizeFigures } from '../../model/membership/membership.ts'
 import { ringOf } from '../../model/ring/ring.ts'
-import { markOfSeat } from '../../model/ring/seat.ts'
+import { teamingOfSeat } from '../../model/ring/seat.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 /** Six hosts, a to f, that joined one by one. Their data lies at these owners, so no release may compute others. */
@@ -47,7 +47,7 @@ for (const { mark, zones, weights, seats, owners } of clusters)
 
     const state = clusterFileIn(data).load()!
     const ring = ringOf(state.members, state.cluster)
-    t.equal(markOfSeat(state.members.at(-1)!.seat), mark)
+    t.equal(teamingOfSeat(state.members.at(-1)!.seat), mark)
     t.equal(ring.owners.map(names => names.join('')).join(' '), owners)
     clusterFileIn(data).save(state)
     t.strictSame(JSON.parse(readFileSync(path, 'utf8')), JSON.parse(stored))

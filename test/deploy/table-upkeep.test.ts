@@ -5,7 +5,7 @@ import { TableUpkeep } from '../../deploy/disk/table-upkeep.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
-import { setMark } from '../../storage/directory/table-marks.ts'
+import { setTableFlag } from '../../storage/directory/table-flags.ts'
 import { tableDirectory } from '../../storage/table/table.ts'
 import type { FileSizes } from '../../storage/table/written-table.ts'
 
@@ -15,7 +15,7 @@ const sizes = (used: number, free: number): FileSizes => ({ usedBytes: used * me
 function rig(t: Test, isNew: boolean, memoryBytes = 8 * gibibyte, peers: readonly number[] = [], highWater = 1) {
   const [directory, clock] = [t.testdir(), new VirtualClock()]
   mkdirSync(tableDirectory(directory))
-  if (isNew) setMark(directory, 'divides')
+  if (isNew) setTableFlag(directory, 'divides')
   const done = { state: 'done', error: '' } as CompactionState
   const space = {
     isBusy: false,

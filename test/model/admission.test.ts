@@ -7,7 +7,7 @@ const terms = { targetMs: 100, burstMs: 250, waitMsMax: 500, patienceMsMax: 5_00
 /** A request arrives every `everyMs`, each after a wait of `waitedMs`. @returns the times at which one was refused */
 function refused(admission: Admission, from: number, to: number, waitedMs: number, everyMs = 10): number[] {
   const times: number[] = []
-  for (let nowMs = from; nowMs < to; nowMs += everyMs) if (!admission.takes(waitedMs, nowMs)) times.push(nowMs)
+  for (let nowMs = from; nowMs < to; nowMs += everyMs) if (!admission.admit(waitedMs, nowMs)) times.push(nowMs)
   return times
 }
 
@@ -24,31 +24,31 @@ t.test('admission: waits above the target for longer than a burst may last → r
 t.test('admission: one wait below the target in between → the burst starts over', async t => {
   const admission = new Admission(terms)
   t.same(refused(admission, 0, 240, 150), [])
-  t.ok(admission.takes(20, 240))
+  t.ok(admission.admit(20, 240))
   t.same(refused(admission, 250, 490, 150), [])
 })
 
 t.test('admission: a wait of waitMsMax → refused at once', async t => {
-  t.notOk(new Admission(terms).takes(500, 0))
+  t.notOk(new Admission(terms).admit(500, 0))
 })
 
 t.test('admission: requests with time left → a burst may last that long, up to patienceMsMax', async t => {
   const admission = new Admission(terms)
-  for (let nowMs = 100; nowMs < 1_000; nowMs += 100) t.ok(admission.takes(nowMs, nowMs, 2_000 - nowMs))
-  t.notOk(admission.takes(1_000, 1_000, 1_000))
-  t.notOk(admission.takes(100, 1_001, 60_000), 'an overload is shed whatever the deadline')
-  t.notOk(new Admission(terms).takes(5_000, 0, 60_000))
+  for (let nowMs = 100; nowMs < 1_000; nowMs += 100) t.ok(admission.admit(nowMs, nowMs, 2_000 - nowMs))
+  t.notOk(admission.admit(1_000, 1_000, 1_000))
+  t.notOk(admission.admit(100, 1_001, 60_000), 'an overload is shed whatever the deadline')
+  t.notOk(new Admission(terms).admit(5_000, 0, 60_000))
 })
 
 t.test('admission: after a refusal → waits above the target are refused at once until the alert ends', async t => {
   const admission = new Admission(terms)
-  admission.takes(600, 0)
+  admission.admit(600, 0)
   t.ok(admission.isAlert(1_999))
-  t.ok(admission.takes(99, 10), 'a shorter wait is accepted')
-  t.notOk(admission.takes(100, 1_000), 'this refusal restarts the alert')
-  t.notOk(admission.takes(100, 2_999))
+  t.ok(admission.admit(99, 10), 'a shorter wait is accepted')
+  t.notOk(admission.admit(100, 1_000), 'this refusal restarts the alert')
+  t.notOk(admission.admit(100, 2_999))
   t.notOk(admission.isAlert(5_000))
-  t.ok(admission.takes(100, 5_000), 'a new burst is allowed')
+  t.ok(admission.admit(100, 5_000), 'a new burst is allowed')
 })
 
 t.test('admission: any history → waits below the target are accepted, waits of waitMsMax or more are refused', async () => {
@@ -60,7 +60,7 @@ t.test('admission: any history → waits below the target are accepted, waits of
       let lastBelowMs = Number.NEGATIVE_INFINITY
       for (const { waitedMs, afterMs } of steps) {
         nowMs += afterMs
-        const taken = admission.takes(waitedMs, nowMs)
+        const taken = admission.admit(waitedMs, nowMs)
         if (waitedMs < terms.targetMs) {
           lastBelowMs = nowMs
           if (!taken) return false
@@ -80,8 +80,8 @@ t.test('admission: any history, then waits below the target → every request is
   fc.assert(
     fc.property(waits, waits, (before, after) => {
       const admission = new Admission(terms)
-      for (const [index, waitedMs] of before.entries()) admission.takes(waitedMs, index)
-      return after.every((waitedMs, index) => admission.takes(waitedMs % terms.targetMs, before.length + index))
+      for (const [index, waitedMs] of before.entries()) admission.admit(waitedMs, index)
+      return after.every((waitedMs, index) => admission.admit(waitedMs % terms.targetMs, before.length + index))
     })
   )
 })

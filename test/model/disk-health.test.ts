@@ -16,28 +16,28 @@ class WatchedDisk extends DiskHealth {
 
   calmMs(): number {
     const startMs = this.nowMs
-    while (this.mark !== undefined) this.run(1, 1)
+    while (this.degradation !== undefined) this.run(1, 1)
     return this.nowMs - startMs
   }
 }
 
 t.test('disk health: a busy disk, a short stall, or a thread that is blocked again and again → no mark', async t => {
-  t.equal(new WatchedDisk().run(100, 2, 1).mark, undefined)
-  t.equal(new WatchedDisk().run(1, 15).run(40, 1).run(1, 15).mark, undefined)
-  t.equal(new WatchedDisk().run(100, 2, 0, 5_000).mark, undefined)
+  t.equal(new WatchedDisk().run(100, 2, 1).degradation, undefined)
+  t.equal(new WatchedDisk().run(1, 15).run(40, 1).run(1, 15).degradation, undefined)
+  t.equal(new WatchedDisk().run(100, 2, 0, 5_000).degradation, undefined)
 })
 
 t.test('disk health: flushes hang, or take 500 ms → marked within 3 s, and full until the mark ends', async t => {
-  t.same(new WatchedDisk().run(1, 16).mark, { cause: 'disk_hangs', isFull: false })
+  t.same(new WatchedDisk().run(1, 16).degradation, { cause: 'disk_hangs', isFull: false })
   const disk = new WatchedDisk().run(5, 5)
-  t.same(disk.mark, { cause: 'disk_slow', isFull: false })
-  t.same(disk.run(1, 5, 0.5).run(5, 5).mark, { cause: 'disk_slow', isFull: true })
+  t.same(disk.degradation, { cause: 'disk_slow', isFull: false })
+  t.same(disk.run(1, 5, 0.5).run(5, 5).degradation, { cause: 'disk_slow', isFull: true })
 })
 
 t.test('disk health: a slow host is full, and so begins no writes → the mark stays until it has caught up', async t => {
   const disk = new WatchedDisk().run(5, 5).run(300, 1, 0.9)
-  t.same(disk.mark, { cause: 'disk_slow', isFull: true })
-  t.equal(disk.run(130, 1, 0).mark, undefined)
+  t.same(disk.degradation, { cause: 'disk_slow', isFull: true })
+  t.equal(disk.run(130, 1, 0).degradation, undefined)
 })
 
 t.test('disk health: relapses → the calm period doubles up to its limit, and starts over after a good while', async t => {

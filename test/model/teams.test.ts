@@ -3,7 +3,7 @@ import t from 'tap'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { ringOf } from '../../model/ring/ring.ts'
-import { markOfSeat } from '../../model/ring/seat.ts'
+import { teamingOfSeat } from '../../model/ring/seat.ts'
 import { defaultZone, formTeams, type Placement, seated } from '../../model/ring/teams.ts'
 import { newHost } from './members.ts'
 import { flawsOf, leastMoved, mateCountsOf, moved } from './random-clusters.ts'
@@ -86,7 +86,7 @@ t.test('teams: the first four hosts have four zones, or unequal weights in one â
 
 t.test('teams: a heavier host joins six â†’ the teams stay, and the ring is balanced', async t => {
   const hosts = oneByOne(hostsOf(7, at => ({ weight: at === 6 ? 2 : 1 })))
-  t.equal(markOfSeat(hosts[6]!.seat), 'within')
+  t.equal(teamingOfSeat(hosts[6]!.seat), 'within')
   t.strictSame(flawsOf(ringOf(hosts, shape), hosts), [])
 })
 

@@ -18,8 +18,8 @@ const rarest: readonly RareBranch[] = [
   'a floor refuses a part of a record',
   'a floor hides a value from a read',
   'a lost write stops a floor',
-  'an intake drops a purged version',
-  'an intake changes a floor',
+  'a takeover drops a purged version',
+  'a takeover changes a floor',
   'a purged record proves nothing',
   'a vote outlasts its deadline unflushed',
   'the eraser finds a renewal'

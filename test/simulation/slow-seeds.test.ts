@@ -39,7 +39,7 @@ t.test('I54: a hanging disk is never marked → reported', async t => {
 
 t.test('I55: quick disks are marked → reported', async t => {
   t.capture(DiskHealth.prototype, 'look', function (this: DiskHealth) {
-    this.mark ??= { cause: 'disk_slow', isFull: false }
+    this.degradation ??= { cause: 'disk_slow', isFull: false }
   })
   t.strictSame(await violatedBy('late-host'), ['I55'])
 })

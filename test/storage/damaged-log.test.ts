@@ -7,7 +7,7 @@ import { until } from '../../bench/targets/waiting.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { hintKeyOf } from '../../model/repair/hint.ts'
 import type { LmdbStoreOptions } from '../../storage/lmdb-store.ts'
-import { isMark, segmentsIn } from '../../storage/log/log-position.ts'
+import { isStepFile, segmentsIn } from '../../storage/log/log-position.ts'
 import { batchEnd, segmentFile, segmentHeaderBytes, segmentSeed } from '../../storage/log/log-segment.ts'
 import type { SealedSegment } from '../../storage/log/commit-log-owner.ts'
 import type { Durability } from '../../storage/record-store.ts'
@@ -285,7 +285,7 @@ for (const index of [0, 1])
     const log = await logOf(t)
     await log.write('a')
     const folder = join(log.harness.directory, 'log')
-    rmSync(join(folder, readdirSync(folder).filter(isMark).sort()[index]!))
+    rmSync(join(folder, readdirSync(folder).filter(isStepFile).sort()[index]!))
     t.same(await log.restart(), { keys: 'a', heard: [], kept: 0 })
   })
 

@@ -8,8 +8,8 @@ import type { Fault } from '../../model/fault.ts'
 import { keyOfText, type Key } from '../../model/key.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import type { Durability } from '../../storage/record-store.ts'
-import { isMark } from '../../storage/log/log-position.ts'
-import { isStamp } from '../../storage/table/table-summaries.ts'
+import { isStepFile } from '../../storage/log/log-position.ts'
+import { isSeedFile } from '../../storage/table/table-summaries.ts'
 import { unlessMounting } from '../abilities.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { fits } from '../patterns.ts'
@@ -111,7 +111,7 @@ for (const operation of ['open', 'write', 'rename', 'fsync'] as const) {
     const record = Buffer.alloc(600, 'x')
     for (let number = 0; number < 6; number++) await put(store, 1, key(`n${number}`), record, 'flushed')
     await until('there is a spare file', () =>
-      readdirSync(join(harness.directory, 'log')).some(file => file.endsWith('.spare') && !isStamp(file) && !isMark(file))
+      readdirSync(join(harness.directory, 'log')).some(file => file.endsWith('.spare') && !isSeedFile(file) && !isStepFile(file))
     )
     harness.files.failing.set(operation, operation === 'write' ? 2 : 1)
     const faults: (Fault | undefined)[] = []

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { emptyContext, entriesOf } from '../../model/causal-context.ts'
-import { standInIdOf } from '../../model/repair/hint.ts'
+import { fallbackIdOf } from '../../model/repair/hint.ts'
 import { lacksRun, type RunHistory, runsKeptMax, withRun, withTick } from '../../model/membership/host-run.ts'
 import { emptySiblings, merge, type Siblings, write } from '../../model/versions/siblings.ts'
-import { epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
+import { epochOf, fallbackEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import { SeededRandom } from '../../runtime/random.ts'
 import { CountingDotClock, type DotClockOptions, reservedCounters } from '../../storage/dot-clock.ts'
 import type { GapCause } from '../../storage/record-store.ts'
@@ -105,7 +105,7 @@ void t.test('I6: runs that end in any way, from any earlier copy of the director
           const clock = new CountingDotClock(identity.takeEpoch(thread))
           clocks.set(thread, clock)
           for (let mint = 0; mint < mints; mint++) {
-            minted.push(`${clock.vnode}.${clock.next()}`, `${standInIdOf(clock.vnode)}.${clock.next()}`)
+            minted.push(`${clock.vnode}.${clock.next()}`, `${fallbackIdOf(clock.vnode)}.${clock.next()}`)
             if (isConfirmed) clock.resume()
           }
         }
@@ -154,12 +154,12 @@ void t.test('host identity: the directory of another host or cluster, or an unre
   }
 })
 
-void t.test('I6: the epochs of a uid are used up → refused, so that none is that of a stand-in', async t => {
+void t.test('I6: the epochs of a uid are used up → refused, so that none is that of a fallback', async t => {
   const directory = newDirectory(t)
   openIdentity(directory, terms()).takeEpoch(0)
   const file = join(directory, 'identity.json')
   const written = JSON.parse(readFileSync(file, 'utf8')) as object
-  writeFileSync(file, JSON.stringify({ ...written, nextEpoch: standInEpochs - 1 }))
+  writeFileSync(file, JSON.stringify({ ...written, nextEpoch: fallbackEpochs - 1 }))
   throwsWith(t, () => openIdentity(directory, terms()).takeEpoch(0), { name: 'RangeError', message: /used up/ })
 })
 

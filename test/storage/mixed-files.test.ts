@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { isMark } from '../../storage/log/log-position.ts'
+import { isStepFile } from '../../storage/log/log-position.ts'
 import { put } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -112,7 +112,7 @@ void t.test('mixed files: an earlier release has used the directory → it opens
   await put(await harness.open(), 0, keyOf(1), Buffer.from('kept'))
   await harness.kill()
   const log = join(harness.directory, 'log')
-  for (const file of readdirSync(log).filter(isMark)) rmSync(join(log, file))
+  for (const file of readdirSync(log).filter(isStepFile)) rmSync(join(log, file))
   t.ok((await harness.open()).read(0, keyOf(1)))
-  t.equal(readdirSync(log).filter(isMark).length, 2)
+  t.equal(readdirSync(log).filter(isStepFile).length, 2)
 })

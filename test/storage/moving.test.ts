@@ -7,8 +7,8 @@ import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { frameRecord, recordHeaderBytes } from '../../storage/records/record.ts'
 import type { TableWriterPort } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
-import { isMark } from '../../storage/log/log-position.ts'
-import { isStamp } from '../../storage/table/table-summaries.ts'
+import { isStepFile } from '../../storage/log/log-position.ts'
+import { isSeedFile } from '../../storage/table/table-summaries.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
@@ -86,7 +86,7 @@ void t.test('log files: writes continue → several are kept for reuse; everythi
   const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 10 })
   t.teardown(() => harness.end())
   const store = await harness.open()
-  const files = (): string[] => readdirSync(join(harness.directory, 'log')).filter(file => !isStamp(file) && !isMark(file))
+  const files = (): string[] => readdirSync(join(harness.directory, 'log')).filter(file => !isSeedFile(file) && !isStepFile(file))
   const key = keyOfText('b', 'again')
   const put = (round: number): Promise<Outcome> => {
     const outcome = new Outcome()

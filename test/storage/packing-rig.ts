@@ -3,7 +3,7 @@ import { emptyContext, withCounter } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText } from '../../model/key.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Random, SeededRandom } from '../../runtime/random.ts'
-import { hasMark } from '../../storage/directory/table-marks.ts'
+import { hasTableFlag } from '../../storage/directory/table-flags.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import { dictionaryNames } from '../../storage/packing/dictionary-copies.ts'
 import { hasPackedFlag, plainFormat, type RecordFormat } from '../../storage/records/record.ts'
@@ -54,7 +54,7 @@ export class PackingRig {
       packing: {
         restateVersion: async () => {
           if (this.refusesVersion) throw new Error('refused')
-          this.isVersionRaised = hasMark(this.harness.directory, 'packed')
+          this.isVersionRaised = hasTableFlag(this.harness.directory, 'packed')
         },
         repaired: () => this.repairs++,
         postponed: () => this.postponements++

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { removeMark } from '../../storage/directory/table-marks.ts'
+import { removeTableFlag } from '../../storage/directory/table-flags.ts'
 import { copyPartitions } from '../../storage/packing/dictionary-copies.ts'
 import { sharedStretches } from '../../storage/packing/shared-stretches.ts'
 import { TableRecords } from '../../storage/packing/table-records.ts'
@@ -43,7 +43,7 @@ t.test(
   'packing: an existing table → only when asked, then all records; after the way back none, also after a restart',
   async t => {
     const rig = await new PackingRig(t).open()
-    await removeMark(rig.harness.directory, 'packs')
+    await removeTableFlag(rig.harness.directory, 'packs')
     await rig.restart()
     await rig.fill('a', 0, 3_000, shapes.ticket)
     t.strictSame(await rig.dictionaries(), [])

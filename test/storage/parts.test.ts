@@ -16,7 +16,7 @@ import t, { type Test } from 'tap'
 import { floorsStart } from '../../actors/ring/floor-codec.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
-import { setMark } from '../../storage/directory/table-marks.ts'
+import { setTableFlag } from '../../storage/directory/table-flags.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import { dictionaryName } from '../../storage/packing/dictionary-copies.ts'
 import { TableCommits } from '../../storage/table/table-commits.ts'
@@ -276,7 +276,7 @@ t.test(
     await put(rig.store, 2, floor, Buffer.from('floor'))
     await rig.harness.kill()
     rmSync(rig.pathOf(2))
-    setMark(rig.harness.directory, 'accept-loss')
+    setTableFlag(rig.harness.directory, 'accept-loss')
     await rig.open()
     t.same([rig.wrong(), rig.store.read(2, floor), rig.losses.told.length], [[], undefined, 1])
     await rig.stop()
@@ -325,7 +325,7 @@ for (const segments of [1, 3])
     cpSync(partsDirectory(from), partsDirectory(to), { recursive: true })
     rig.losses.hasCopies = true
     await t.rejects(rig.open(), /002.mdb is newer than the rest of the table: put back the files that belong together/)
-    setMark(to, 'accept-loss')
+    setTableFlag(to, 'accept-loss')
     await rig.open()
     await rig.stop()
     await rig.open()

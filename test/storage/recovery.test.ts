@@ -36,8 +36,8 @@ import {
 } from '../../storage/log/log-segment.ts'
 import { tableDamage, walkTable, newestMeta } from '../../storage/table/table-check.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
-import { isMark } from '../../storage/log/log-position.ts'
-import { isStamp } from '../../storage/table/table-summaries.ts'
+import { isStepFile } from '../../storage/log/log-position.ts'
+import { isSeedFile } from '../../storage/table/table-summaries.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
@@ -86,7 +86,7 @@ async function recover(
   const contents = Object.fromEntries(scanAll(store, 1, 100).map(([name, value]) => [name.slice(2), value]))
   await store.close()
   await writer.close()
-  return { contents, report, left: readdirSync(join(directory, 'log')).filter(file => !isStamp(file) && !isMark(file)) }
+  return { contents, report, left: readdirSync(join(directory, 'log')).filter(file => !isSeedFile(file) && !isStepFile(file)) }
 }
 
 const first = { generation: 1, thread: 0, number: 1 }

@@ -34,7 +34,7 @@ export class BucketLimits {
    * Counts a request, unless its bucket is over a limit.
    * @returns why the request is refused; undefined if it is accepted
    */
-  excess(
+  charge(
     request: StoreRequest | PeekRequest,
     { rate, bandwidth, concurrency }: BucketProperties,
     context: Context<CoordinatorMessage>

@@ -11,14 +11,14 @@ export function knowsEnvelopes({ jobs, type }: BucketProperties, { ring }: Coord
   return jobs === 'on' && type === 'consistent' && ring !== undefined && ring.wire >= wireOfEnvelopes
 }
 
-/** The mark for bookkeeping counts only where `jobWriteOf` will check it. */
+/** The flag for bookkeeping counts only where `jobWriteOf` will check it. */
 export function passesLimits(request: StoreRequest, properties: BucketProperties, state: CoordinatorState): boolean {
   return request.isBookkeeping === true && knowsEnvelopes(properties, state)
 }
 
 /** Whether a put is bookkeeping, or the delete of a key whose job runs, which the client sends as an envelope with the lease. */
 export function needsNoRoom(request: PutRequest, { bucket, properties }: Route, state: CoordinatorState): boolean {
-  // Doors remove this mark from a client's pointers.
+  // Doors remove this flag from a client's pointers.
   if (isPointerBucket(bucket)) return request.isBookkeeping === true
   if (!knowsEnvelopes(properties, state)) return false
   if (request.isBookkeeping) return true

@@ -4,8 +4,8 @@ import { limits } from '../../../model/limits.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { CoordinatorMessage, PeekRequest, StoreRequest } from '../coordinator-protocol.ts'
 
-/** Limit on marks in the mailbox. One is sent per tick, so together they span more than the longest wait that matters. */
-const marksMax = 64
+/** Limit on probes in the mailbox. One is sent per tick, so together they span more than the longest wait that matters. */
+const probesMax = 64
 const retryAfterMs = limits.overloadRetryMs
 
 const waitedTooLong = fault(
@@ -40,14 +40,14 @@ interface Load {
  * checked here. Work for the replicas waits in their own mailboxes.
  */
 export class RequestAdmission {
-  readonly #wait = new QueueWait(marksMax)
+  readonly #wait = new QueueWait(probesMax)
   readonly #admission = new Admission(admissionTerms)
   /** How long the last request that was checked had waited in the mailbox, in whole milliseconds. */
   queuedMs = 0
 
-  /** Whether a mark is in flight. Ticks must then continue, or a lost mark would look like a long wait. */
+  /** Whether a probe is in flight. Ticks must then continue, or a lost probe would look like a long wait. */
   get isMeasuring(): boolean {
-    return this.#wait.marks > 0
+    return this.#wait.probes > 0
   }
 
   /** How long the current message waited in the mailbox, to within 10 ms. */
@@ -57,14 +57,14 @@ export class RequestAdmission {
 
   /** Called once a tick. */
   measure(nowMs: number, context: AdmissionContext): void {
-    if (this.#wait.marks === 0) this.#admission.takes(0, nowMs)
-    if (!this.#wait.wantsMark) return
+    if (this.#wait.probes === 0) this.#admission.admit(0, nowMs)
+    if (!this.#wait.wantsProbe) return
     this.#wait.put(nowMs)
-    const mark: CoordinatorMessage = { kind: 'mark', putAtMs: nowMs }
-    context.send(context.self, mark)
+    const probe: CoordinatorMessage = { kind: 'mark', putAtMs: nowMs }
+    context.send(context.self, probe)
   }
 
-  marked(putAtMs: number): void {
+  probeReturned(putAtMs: number): void {
     this.#wait.passed(putAtMs)
   }
 
@@ -79,15 +79,15 @@ export class RequestAdmission {
   }
 
   /** Checked before any work on a request. @returns why it is refused; undefined if it is accepted */
-  late(context: AdmissionContext): Fault | undefined {
-    // The usual case, which saves reading the clock: the last tick's mark has come through, or is the only one in flight.
+  refuseIfLate(context: AdmissionContext): Fault | undefined {
+    // The usual case, which saves reading the clock: the last tick's probe has come through, or is the only one in flight.
     this.queuedMs = 0
-    if (this.#wait.marks < 2) return undefined
+    if (this.#wait.probes < 2) return undefined
     const nowMs = context.now()
     const waitedMs = this.#wait.waitedMs(nowMs)
     this.queuedMs = Math.round(waitedMs)
     const leftMs = context.deadlineMs === Number.POSITIVE_INFINITY ? 0 : context.deadlineMs - nowMs
-    return this.#admission.takes(waitedMs, nowMs, leftMs) ? undefined : waitedTooLong
+    return this.#admission.admit(waitedMs, nowMs, leftMs) ? undefined : waitedTooLong
   }
 
   /**

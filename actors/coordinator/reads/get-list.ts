@@ -97,7 +97,7 @@ function mayBeCached({ request, route, needs }: RoutedRequest<GetRequest>, conte
 
 /** Whether a get asks all owners, because one is back and may lack writes. */
 function repairs({ route, startedMs }: RoutedRequest, { peers }: CoordinatorState): boolean {
-  for (const replica of route.set.replicas) if (wantsRepair(replica.host) && peers.takesMore(replica, startedMs)) return true
+  for (const replica of route.set.replicas) if (wantsRepair(replica.host) && peers.admitMore(replica, startedMs)) return true
   return false
 }
 
@@ -167,7 +167,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
         const replica = replicas[slot]!
         if (!replica.isReachable || (among & ~entry.asked & (1 << slot)) === 0) continue
         if (choice === 'same message' && this.peerAt(replica.lists) === undefined) continue
-        if (choice !== 'any' && !state.peers.takesRead(replica, entry.routed.startedMs)) continue
+        if (choice !== 'any' && !state.peers.admitRead(replica, entry.routed.startedMs)) continue
         this.ask(entry, slot, item)
         wanted--
       }

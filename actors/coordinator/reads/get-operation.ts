@@ -36,7 +36,7 @@ export interface GetResult {
   readonly differed: boolean
   /** The floors that replicas have reported, by slot. */
   readonly floors: ReadonlyMap<number, Floor> | undefined
-  /** Set if stand-ins answered in another datacenter. */
+  /** Set if fallbacks answered in another datacenter. */
   readonly hasSloppyDatacenter?: boolean
   /** When the deciding answer arrived. */
   readonly atMs: number
@@ -97,7 +97,7 @@ export class GetOperation implements RequestInFlight {
     this.#fallbackAtMs = fallbackAtOf(isUrgent ? routed.startedMs : nowMs, routed.deadlineMs)
     this.#slots = slotsOf(id, routed, 'read', nowMs)
     if (this.#slots.verdict !== 'unmet') return
-    // One fallback per missing owner: whichever host stood in for that owner is among them.
+    // One fallback per missing owner: whichever host accepted writes for that owner is among them.
     for (let slot = 0; slot < set.present; slot++) if (this.#slots.is(slot, 'failed')) this.#addFallback(slot)
   }
 
@@ -190,7 +190,7 @@ export class GetOperation implements RequestInFlight {
 
   /** Adds a fallback for the owner in `target`. @returns false if there is none left, or none may answer */
   #addFallback(target: number): boolean {
-    return this.#routed.request.options.sloppy !== false && this.#slots.standIn(target) >= 0
+    return this.#routed.request.options.sloppy !== false && this.#slots.addFallback(target) >= 0
   }
 
   /** Adds one fallback for each missing answer. */
@@ -198,7 +198,7 @@ export class GetOperation implements RequestInFlight {
     const { set } = this.#slots
     let missing = this.#routed.needs.needed - this.answers
     for (let slot = 0; slot < set.present && missing > 0; slot++) {
-      if (this.#slots.is(slot, 'answered') || this.#slots.hasStandIn(slot)) continue
+      if (this.#slots.is(slot, 'answered') || this.#slots.hasFallback(slot)) continue
       if (!this.#addFallback(slot)) return
       missing--
     }
@@ -259,7 +259,7 @@ export class GetOperation implements RequestInFlight {
     for (let step = 0; step < 2 * present; step++) {
       if (asked >= count) break
       const slot = (this.id + step) % present
-      if (step >= present || this.#peers.takesRead(replicas[slot]!, context.recently())) ask(slot)
+      if (step >= present || this.#peers.admitRead(replicas[slot]!, context.recently())) ask(slot)
     }
     for (let slot = replicas.length; slot < this.#slots.count; slot++) ask(slot)
     if (replicas.length === present || !(isHedge || this.#needsFutureOwners())) return asked

@@ -36,7 +36,7 @@ const listBytesMax = 64 * 1024
  */
 export function servePeek(state: CoordinatorState, request: PeekRequest, context: CoordinatorContext): void {
   const span = ReplicaSpan.begin('read', request.key, context)
-  const answer = state.admission.late(context) ?? answerOf(state, request, context)
+  const answer = state.admission.refuseIfLate(context) ?? answerOf(state, request, context)
   if (answer === undefined) return
   span?.end('code' in answer ? answer : undefined)
   if ('code' in answer) refuse(request.replyTo, answer, state, context)
@@ -46,7 +46,7 @@ export function servePeek(state: CoordinatorState, request: PeekRequest, context
 export function servePeekList(state: CoordinatorState, message: PeekListRequest, context: CoordinatorContext): void {
   const { options, epoch, asked } = message
   const replyTo = message.replyTo as Ref<PeekReply>
-  const late = state.admission.late(context)
+  const late = state.admission.refuseIfLate(context)
   let answers: { number: number; peeked: Peeked }[] = []
   let bytes = 0
   for (const { key, slot, isDigest, number } of asked) {
@@ -112,7 +112,7 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
   // Only one of the replicas asked counts the get towards the bucket's rate.
   const excess = isDigest
     ? undefined
-    : (state.limits.excess(request, properties, context) ?? state.admission.excess(request, state))
+    : (state.limits.charge(request, properties, context) ?? state.admission.excess(request, state))
   if (excess !== undefined) return excess
   // Only a coordinator can read from several datacenters.
   if (request.options.level === 'each_quorum' && state.senders.others.length > 0) return ringChanged

@@ -1,5 +1,5 @@
 import { isTouched } from '../../../model/deletes/clearing.ts'
-import { nextModifiedMs, shownDigest, shownRecord, stampIn, shownStampOf } from '../../../model/consistent/shown-value.ts'
+import { nextModifiedMs, shownDigest, shownRecord, serialIn, shownSerialOf } from '../../../model/consistent/shown-value.ts'
 import { afterCount, type Count } from '../../../model/count.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { bucketOf, lockBucket } from '../../../model/key.ts'
@@ -83,7 +83,7 @@ function stepOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: nu
   if (write.kind === 'unchanged') return unchanged(before, undefined)
   const { value, contentType } = write.kind === 'merged' ? write.stored : isTouch ? before! : decided.stored
   const tombstone = isDelete && write.kind !== 'merged'
-  // The stamp of a lock is its fence, and follows its round.
+  // The serial of a lock is its fence, and follows its round.
   const isRenewal = write.isBookkeeping || (isTouch && bucketOf(request.key) !== lockBucket)
   const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone }
@@ -136,7 +136,7 @@ function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive:
   if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
   if (request.kind === 'put' && request.isContextImplied === true) return false
   if (request.kind === 'delete' && isTouched(before, request.clears?.winner, jobs && continuesRecord)) return false
-  const stamp = stampIn(context)
-  if (stamp === shownStampOf(before)) return false
-  return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)
+  const serial = serialIn(context)
+  if (serial === shownSerialOf(before)) return false
+  return isLive || (request.kind === 'put' && request.mode === 'put' && serial !== 0)
 }

@@ -3,7 +3,7 @@ import { quorumOf } from '../../../model/quorum.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
 import type { VoteRound } from './vote-round.ts'
 
-/** Too few owners have voted. Fallbacks cannot stand in for them. */
+/** Too few owners have voted. Fallbacks cannot vote in their place. */
 export function tooFewVotes({ slots: { present, verdict }, storeFault }: VoteRound, set: ReplicaSet): Fault {
   const { needed, acknowledgements: answered } = present
   if (answered < needed || verdict === 'met') return votesFault(needed, answered, set, storeFault)

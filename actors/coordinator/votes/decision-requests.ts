@@ -56,7 +56,7 @@ export class DecisionRequests {
     return this.effects.at(-1)!.value
   }
 
-  /** Works out what the requests make of a value. @param round gives a change of a lock its stamp */
+  /** Works out what the requests make of a value. @param round gives a change of a lock its serial */
   applyTo(value: Sibling | undefined, round: number, state: CoordinatorState, context: CoordinatorContext): void {
     this.#effects = this.#isLock
       ? state.decisions.leases.effectsOf(this.#waiting, value, round, leaseTimeOf(context))
@@ -99,7 +99,7 @@ export class DecisionRequests {
     this.#forward(this.#waiting, state, context)
   }
 
-  /** Requests that came before this host's mark would wait for its disk. Once a value was sent, they have to. */
+  /** Requests that came before this host was degraded would wait for its disk. Once a value was sent, they have to. */
   forwardIfBypassed(route: Route, state: CoordinatorState, context: CoordinatorContext): void {
     if (state.ring!.self?.isBypassed !== true || this.#sent.isAny) return
     const passed = this.#waiting.filter(({ request }) => !isLedHere(state, request, route, context))

@@ -2,7 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { type Ballot, noBallot } from '../../../model/consistent/ballot.ts'
 import { type Held, heldIn, intentOf, mergeHeld, withValue } from '../../../model/consistent/held.ts'
-import { neverWritten, shownStampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
+import { neverWritten, shownSerialOf, timeOfSerial } from '../../../model/consistent/shown-value.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -31,7 +31,7 @@ import { UnflushedVote } from './unflushed-vote.ts'
 import { type Proposer, VoteRound } from './vote-round.ts'
 
 /** A write skips the stamp of a touch: see `stampOfWrite`. */
-const stampsPerWriteMax = 2
+const serialsPerWriteMax = 2
 
 const noRecord = new Uint8Array(0)
 
@@ -199,7 +199,7 @@ export class Decision implements Proposer {
 
   /**
    * A sole owner can change a lock several times in a millisecond, and new rounds would then carry its fences ahead of the clock.
-   * So it continues its own round until the clock has passed it, or the stamps could reach those of the next round.
+   * So it continues its own round until the clock has passed it, or the serials could reach those of the next round.
    */
   #keepsLockRound(held: Held, state: CoordinatorState, context: CoordinatorContext): boolean {
     const { value, ballot } = held
@@ -208,7 +208,7 @@ export class Decision implements Proposer {
       value !== undefined &&
       this.#attempts === 0 &&
       ballot.round >= Math.floor(context.wallMs()) &&
-      timeOfStamp(shownStampOf(value) + stampsPerWriteMax * this.#requests.waiting.length) === ballot.round &&
+      timeOfSerial(shownSerialOf(value) + serialsPerWriteMax * this.#requests.waiting.length) === ballot.round &&
       this.#isSoleOwner &&
       this.#isDiskSound(context) &&
       this.#wroteLast(held, state, context)

@@ -82,7 +82,7 @@ export function jobWriteOf(
   // The key was deleted while a job ran, and its creator does not know that lease.
   if (request.mode === 'create')
     return expiresMs === 0 ? mergedIfFits(request, { ...given, lease: before.lease }, terms) : wouldExpire
-  // Workers of earlier releases set no mark, but only workers change a lease.
+  // Workers of earlier releases set no flag, but only workers change a lease.
   return given.lease?.untilMs !== before.lease?.untilMs && addsNothing(before, given)
     ? bookkeepingOf(before, given, terms)
     : asGiven

@@ -1,4 +1,4 @@
-import { shownStampOf } from '../../../model/consistent/shown-value.ts'
+import { shownSerialOf } from '../../../model/consistent/shown-value.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { hasEnded } from '../../../model/consistent/lock-holder.ts'
@@ -28,8 +28,10 @@ export interface LeaseTime {
  * @see docs/decisions/0039-locks.md
  */
 export class LockLeases {
-  /** For each held lock, the stamp of the latest version that a majority has confirmed, since when it is known here, and its end. */
-  readonly #known = new Map<Key, { readonly stamp: number; readonly sinceMs: number; readonly untilMs: number }>()
+  /**
+   * For each held lock, the serial of the latest version that a majority has confirmed, since when it is known here, and its end.
+   */
+  readonly #known = new Map<Key, { readonly serial: number; readonly sinceMs: number; readonly untilMs: number }>()
 
   /** Number of locks that are held, as far as this coordinator has decided them. */
   heldAt(nowMs: number): number {
@@ -38,7 +40,7 @@ export class LockLeases {
     return held
   }
 
-  /** As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so stamps do. */
+  /** As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so serials do. */
   effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, round: number, time: LeaseTime): readonly Effect[] {
     let value = before
     return requests.map(decided => {
@@ -64,11 +66,11 @@ export class LockLeases {
       return effect
     }
     const leftMs = Math.ceil(this.#leftMs(key, value, time))
-    if (this.#known.get(key)?.stamp !== shownStampOf(value)) {
+    if (this.#known.get(key)?.serial !== shownSerialOf(value)) {
       this.#known.delete(key)
       // Forgetting a lock only makes it expire later.
       if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
-      this.#known.set(key, { stamp: shownStampOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
+      this.#known.set(key, { serial: shownSerialOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
     }
     // A lock that has run out during the vote counts as held, since the owners have not voted on its expiry.
     const shown = { ...value, expiresMs: effect.isExpired ? longAgoMs : Math.floor(time.wallMs) + Math.max(1, leftMs) }
@@ -77,7 +79,7 @@ export class LockLeases {
 
   #leftMs(key: Key, value: Sibling, { nowMs, wallMs, opening }: LeaseTime): number {
     const known = this.#known.get(key)
-    const ageMs = known?.stamp === shownStampOf(value) ? nowMs - known.sinceMs : 0
+    const ageMs = known?.serial === shownSerialOf(value) ? nowMs - known.sinceMs : 0
     const takenMs = Math.floor(value.modifiedMs)
     const leftMs = Math.max(0, value.expiresMs - takenMs - ageMs)
     if (!hasEnded(value.value, opening)) return leftMs

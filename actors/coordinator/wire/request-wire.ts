@@ -74,25 +74,25 @@ function readReply(reader: Reader): { strength: Strength; answered: number; epoc
   return { strength, answered, epoch, receipt: (flags & 4) === 0 ? undefined : (JSON.parse(reader.utf8()) as Receipt) }
 }
 
-const markForHost = 1
-const markBookkeeping = 2
-const markRestore = 3
+const flagForHost = 1
+const flagBookkeeping = 2
+const flagRestore = 3
 
-/** The timeout and the mark are appended fields, which earlier releases neither write nor read. */
+/** The timeout and the flag are appended fields, which earlier releases neither write nor read. */
 function writeTail(request: StoreRequest, writer: Writer): void {
   if (request.timeoutMs === undefined) return
   writer.varint(request.timeoutMs)
-  if (request.kind === 'get' && request.isForHost) writer.varint(markForHost)
-  else if (request.isBookkeeping) writer.varint(markBookkeeping)
-  else if (request.kind === 'put' && request.isRestore) writer.varint(markRestore)
+  if (request.kind === 'get' && request.isForHost) writer.varint(flagForHost)
+  else if (request.isBookkeeping) writer.varint(flagBookkeeping)
+  else if (request.kind === 'put' && request.isRestore) writer.varint(flagRestore)
 }
 
-/** Adds the mark that follows the request's other fields. */
-function withMark<R extends StoreRequest>(reader: Reader, request: R): R {
-  const mark = readLastNumber(reader)
-  if (mark === markBookkeeping) return { isBookkeeping: true, ...request }
-  if (mark === markRestore && request.kind === 'put') return { isRestore: true, ...request }
-  return mark === markForHost && request.kind === 'get' ? { isForHost: true, ...request } : request
+/** Adds the flag that follows the request's other fields. */
+function withFlag<R extends StoreRequest>(reader: Reader, request: R): R {
+  const flag = readLastNumber(reader)
+  if (flag === flagBookkeeping) return { isBookkeeping: true, ...request }
+  if (flag === flagRestore && request.kind === 'put') return { isRestore: true, ...request }
+  return flag === flagForHost && request.kind === 'get' ? { isForHost: true, ...request } : request
 }
 
 /** Reads a number at the end of a message, which earlier releases do not write. */
@@ -114,7 +114,7 @@ const get: MessageCodec<GetRequest> = {
     const options = readOptions(reader)
     const hops = reader.u8()
     const request: GetRequest = { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
-    return withMark(reader, request)
+    return withFlag(reader, request)
   }
 }
 
@@ -151,7 +151,7 @@ const put: MessageCodec<PutRequest> = {
     const flags = reader.u8()
     const context = (flags & flagContext) === 0 ? undefined : readContextFrom(reader)
     const hasConditions = (flags & flagConditions) !== 0
-    return withMark<PutRequest>(reader, {
+    return withFlag<PutRequest>(reader, {
       kind: 'put',
       key,
       options,
@@ -188,7 +188,7 @@ const del: MessageCodec<DeleteRequest> = {
     const hops = reader.u8()
     const ifMatch = reader.latin1()
     const context = (reader.u8() & flagContext) === 0 ? undefined : readContextFrom(reader)
-    return withMark<DeleteRequest>(reader, {
+    return withFlag<DeleteRequest>(reader, {
       kind: 'delete',
       key,
       options,

@@ -48,7 +48,7 @@ interface Finding {
   readonly exists: boolean
   readonly wallMs: number
   readonly strength: Strength
-  /** Only stand-ins answered, and they know nothing of the key. */
+  /** Only fallbacks answered, and they know nothing of the key. */
   readonly isBlind: boolean
 }
 

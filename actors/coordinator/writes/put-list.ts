@@ -62,7 +62,7 @@ export function listPut(routed: RoutedWrite, basis: WriteBasis, state: Coordinat
 }
 
 /**
- * Writes for which no host has to stand in. Their vnodes mint them at once. The list then sends each other
+ * Writes that need no fallback. Their vnodes mint them at once. The list then sends each other
  * owner its records, and answers each write when W owners have stored it.
  */
 class PutList extends RequestList<ListedPut, Replicated> implements RequestInFlight {
@@ -195,7 +195,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     this.#endIfDone(state)
   }
 
-  /** Writes whose clients still wait get operations, which ask stand-ins and keep the deadlines. */
+  /** Writes whose clients still wait get operations, which ask fallbacks and keep the deadlines. */
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
     this.depart(state, context)
     for (let rest = this.unanswered; rest !== 0; rest &= rest - 1) {

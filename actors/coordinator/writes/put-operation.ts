@@ -80,7 +80,7 @@ export function putAgain(state: CoordinatorState, routed: RoutedWrite, basis: Wr
  * One attempt of a write, by the rules of put-rules.ts. This host's vnode mints the dot, the other owners are sent the result in the
  * same turn, and the client gets a reply once W have stored it. For each owner that is away or fails, the next reachable host beyond
  * the preference list keeps a hint. That host counts towards W unless the quorum is strict. If no owner can be reached, this host
- * mints as a stand-in.
+ * mints as a fallback.
  * @see DeCandia et al., Dynamo (SOSP 2007), sections 4.5 and 4.6
  */
 export class PutOperation implements RequestInFlight {
@@ -105,8 +105,8 @@ export class PutOperation implements RequestInFlight {
   /** Slots of joining hosts that were not reached, and are asked again. */
   #unreached = none
   #joiningAttempts = 0
-  /** When to consider stand-ins next. */
-  #standInAtMs: number
+  /** When to consider fallbacks next. */
+  #fallbackAtMs: number
 
   /** @param since the list in which the write began, if it did */
   constructor(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, startedMs: number, since?: number) {
@@ -118,16 +118,16 @@ export class PutOperation implements RequestInFlight {
     this.#routed = routed
     this.#basis = basis
     this.#facts = factsOf(routed, basis)
-    this.#standInAtMs = fallbackAtOf(startedMs, routed.deadlineMs)
+    this.#fallbackAtMs = fallbackAtOf(startedMs, routed.deadlineMs)
     this.#others = isProbeKey(request.key) || since !== undefined ? undefined : eachDatacenterOf(state, request.options)
     this.slots = slotsOf(this.id, routed, 'write', startedMs)
     const { replicas, mayFallBack, selfSlot } = route.set
     if (!mayFallBack) return
-    // A host that is not an owner coordinates only if no owner can be reached. It is then the first to stand in for one.
+    // A host that is not an owner coordinates only if no owner can be reached. It is then the first fallback.
     let self = replicas[selfSlot]?.isPresent === true ? undefined : route.set.fallbacks.find(replica => replica.isSelf)
     for (const [slot, { isPresent, isReachable }] of replicas.entries()) {
       if (!isPresent || isReachable) continue
-      this.slots.standIn(slot, self)
+      this.slots.addFallback(slot, self)
       self = undefined
     }
   }
@@ -137,11 +137,11 @@ export class PutOperation implements RequestInFlight {
     if (this.#verdict() === 'unmet') return this.#step('fault', state, context, this.#unmet())
     const slot = this.slots.ownSlot
     const replica = this.slots.replicaAt(slot)
-    assert(replica !== undefined, 'only an owner or a stand-in mints')
+    assert(replica !== undefined, 'only an owner or a fallback mints')
     this.#step('asked', state, context)
     this.slots.asked(slot, context.recently())
-    const standIn = replica.isFallback ? this.slots.ownerOf(slot).host.uid : undefined
-    const write = writeOf(this.#routed, this.#basis, standIn, context.replyRef(correlationOf(this.id, slot)), state, context)
+    const fallbackFor = replica.isFallback ? this.slots.ownerOf(slot).host.uid : undefined
+    const write = writeOf(this.#routed, this.#basis, fallbackFor, context.replyRef(correlationOf(this.id, slot)), state, context)
     context.send(replica.vnode, write, mintBudgetOf(this, context), this.slots.traceparentOf(slot))
   }
 
@@ -157,7 +157,7 @@ export class PutOperation implements RequestInFlight {
   #begin(state: CoordinatorState, context: CoordinatorContext): void {
     const { set } = this.slots
     begin(this, state, context)
-    if (set.mayFallBack || set.groups.length > 0) state.wheel.add(this.id, this.#standInAtMs, context.now())
+    if (set.mayFallBack || set.groups.length > 0) state.wheel.add(this.id, this.#fallbackAtMs, context.now())
   }
 
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
@@ -185,7 +185,7 @@ export class PutOperation implements RequestInFlight {
         this.#lastFault = reply.fault
         this.slots.failed(slot, context.recently(), reply.fault.detail)
         if (this.#stage === 'minting') return this.#step(eventOfRefusal(reply.fault), state, context, reply.fault)
-        if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#standInFor(slot, context)
+        if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#askFallbackFor(slot, context)
         break
       default:
         this.slots.failed(slot, context.recently(), reply.kind)
@@ -205,11 +205,11 @@ export class PutOperation implements RequestInFlight {
       const detail = `the vnode on ${context.host} did not accept the write (${reason}): try again, or use another host`
       return this.#step('fault', state, context, fault(code, detail))
     }
-    if (!isBusy || this.#mayRelieve(state)) this.#standInFor(slot, context)
+    if (!isBusy || this.#mayRelieve(state)) this.#askFallbackFor(slot, context)
     this.#proceed(state, context)
   }
 
-  /** Whether a host may stand in for a busy one. Without a hint, that gets the write from a later exchange. */
+  /** Whether a busy owner may get a fallback. Without a hint, the owner gets the write from a later exchange. */
   #mayRelieve({ peers }: CoordinatorState): boolean {
     return this.slots.set.mayFallBack && ((isOpen(this.#stage) && this.slots.verdict === 'unmet') || peers.mayRepeat())
   }
@@ -222,13 +222,13 @@ export class PutOperation implements RequestInFlight {
     // A replica may have answered after all: a thread reported as unreachable may still have received the first message.
     for (const slot of unreached) if (this.slots.is(slot, 'asked')) this.#sendTo(slot, context)
     const nowMs = context.now()
-    if (!isOpen(this.#stage) || nowMs < this.#standInAtMs) return
+    if (!isOpen(this.#stage) || nowMs < this.#fallbackAtMs) return
     let waits = false
     for (const slot of this.#lateOwners()) {
-      if (this.#mayPassBy(slot, nowMs, state)) this.#standInFor(slot, context)
+      if (this.#mayPassBy(slot, nowMs, state)) this.#askFallbackFor(slot, context)
       else waits = true
     }
-    if (waits) state.wheel.add(this.id, (this.#standInAtMs = nowMs + lookAgainMs), nowMs)
+    if (waits) state.wheel.add(this.id, (this.#fallbackAtMs = nowMs + lookAgainMs), nowMs)
     this.slots.waive()
     this.#proceed(state, context)
   }
@@ -261,30 +261,30 @@ export class PutOperation implements RequestInFlight {
     state.wheel.add(this.id, context.now() + joiningPauseMs, context.now())
   }
 
-  /** Slots of other hosts that own the key, have not answered, and could get a stand-in. */
+  /** Slots of other hosts that own the key, have not answered, and could get a fallback. */
   #lateOwners(): number[] {
     const { replicas, mayFallBack } = this.slots.set
     return replicas.flatMap(({ isSelf, isPresent }, slot) =>
-      mayFallBack && isPresent && this.slots.is(slot, 'asked') && !isSelf && !this.slots.hasStandIn(slot) ? [slot] : []
+      mayFallBack && isPresent && this.slots.is(slot, 'asked') && !isSelf && !this.slots.hasFallback(slot) ? [slot] : []
     )
   }
 
   /** The host in `slot` did not take the write: the next fallback gets a hint for its owner. */
-  #standInFor(slot: number, context: CoordinatorContext): void {
+  #askFallbackFor(slot: number, context: CoordinatorContext): void {
     if (!this.slots.ownerOf(slot).isPresent) return
-    const standIn = this.slots.standIn(this.slots.ownerSlotOf(slot))
-    if (standIn >= 0) this.#sendTo(standIn, context)
+    const fallback = this.slots.addFallback(this.slots.ownerSlotOf(slot))
+    if (fallback >= 0) this.#sendTo(fallback, context)
   }
 
   /** Time is up: fallbacks keep hints for the owners that did not answer, and deliver them later. */
   #leaveHints(state: CoordinatorState, context: CoordinatorContext): void {
     for (const slot of this.#lateOwners()) {
       if (!this.#mayPassBy(slot, context.now(), state)) continue
-      const standIn = this.slots.standIn(slot)
-      if (standIn < 0) return
+      const fallback = this.slots.addFallback(slot)
+      if (fallback < 0) return
       context.send(
-        this.slots.replicaAt(standIn)!.vnode,
-        this.#messageFor(standIn, 0, context),
+        this.slots.replicaAt(fallback)!.vnode,
+        this.#messageFor(fallback, 0, context),
         context.resources.settings.requestTimeoutMs
       )
     }

@@ -23,7 +23,7 @@ export type OpenStage = 'preparing' | 'minting' | 'replicating'
  */
 export type Restart = 'forwarding' | 'rechecking' | 'making-room' | 'restamping' | 'reading'
 
-/** Once it is `acknowledged` or `failed`, the client has its reply. The attempt still finds stand-ins for owners that fail. */
+/** Once it is `acknowledged` or `failed`, the client has its reply. The attempt still finds fallbacks for owners that fail. */
 export type PutStage = OpenStage | Restart | 'acknowledged' | 'failed'
 
 /**
@@ -32,7 +32,7 @@ export type PutStage = OpenStage | Restart | 'acknowledged' | 'failed'
  * - `changed`: the condition does not hold at the vnode
  * - `full`: the key has reached its limit of versions or bytes
  * - `rival`: an owner holds a version that the write has not seen, or whose stamp it does not exceed
- * - `met`, `met-sloppily`: the quorum is met by owners, or only with stand-ins
+ * - `met`, `met-sloppily`: the quorum is met by owners, or only with fallbacks
  * - `fault`: the vnode has refused for another reason, the quorum is out of reach, or time is up
  */
 export type PutEvent = 'asked' | 'minted' | 'crowded' | 'changed' | 'full' | 'rival' | 'met' | 'met-sloppily' | 'fault'
@@ -79,7 +79,7 @@ const steps: Record<OpenStage, Partial<Record<PutEvent, (facts: PutFacts) => Put
       return isUnreadSet ? 'reading' : 'replicating'
     },
     met: () => 'acknowledged',
-    // A stand-in knows nothing of what the owners hold, so it reports no rival.
+    // A fallback knows nothing of what the owners hold, so it reports no rival.
     'met-sloppily': ({ isUnreadSet }) => (isUnreadSet ? 'reading' : 'acknowledged'),
     fault: () => 'failed'
   }

@@ -113,11 +113,11 @@ export function durabilityOf({ request, route, needs }: RoutedWrite): Durability
   return needs.durable > 0 ? 'flushed' : (request.options.durability ?? route.properties.durability)
 }
 
-/** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
+/** The message for the vnode that mints. @param fallbackFor uid of the owner for which this host is a fallback */
 export function writeOf(
   routed: RoutedWrite,
   { seen, condition, update, counting, log, sent, renews, unexpired, expiresMs }: WriteBasis,
-  standIn: number | undefined,
+  fallbackFor: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
   context: CoordinatorContext
@@ -154,7 +154,7 @@ export function writeOf(
     owes: isProbeKey(request.key) ? undefined : state.senders.tags,
     resolver,
     durability: durabilityOf(routed),
-    standIn,
+    fallbackFor,
     replyTo
   }
 }

@@ -29,7 +29,7 @@ export const listCorrelations = 2 * firstPeerSlot
 const noBytes = new Uint8Array(0)
 
 /**
- * Deletes up to `limits.listRequestsMax` keys of one partition without a coordinator, for plain buckets that need no stand-in and
+ * Deletes up to `limits.listRequestsMax` keys of one partition without a coordinator, for plain buckets that need no fallback and
  * no other datacenter. This thread's vnode mints the tombstones, and each other owner gets them in one message.
  */
 export class TombstoneList {

@@ -6,7 +6,7 @@ import { byPart } from '../../../model/table-parts.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { vnodeNameOf } from '../../ring/ring-view.ts'
 import { scrubDefaults, type ScrubSettings } from '../../ring/system-resources.ts'
-import type { ScrubMark } from '../../vnode/repair/damage-protocol.ts'
+import type { ScrubCheckpoint } from '../../vnode/repair/damage-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { type Steps, Task } from '../waiter.ts'
 import { drawn } from '../work/work-item.ts'
@@ -18,8 +18,8 @@ interface ScrubState extends WorkerState {
   readonly task: Task<VnodeReply>
   /** Partitions still to be read, in reverse order; undefined until the ring is known. */
   partitions: number[] | undefined
-  /** When the mark was last stored, on the monotonic clock. */
-  markedMs: number
+  /** When the checkpoint was last stored, on the monotonic clock. */
+  checkpointedMs: number
   readonly figures: { partitions: number; keys: number; bytes: number; corrupt: number; skipped: number }
   readonly read: Counter
 }
@@ -29,14 +29,14 @@ const attemptsMax = 3
 /** For a partition that has answered before. A short stall must not cost the rest of it. */
 const laterAttemptsMax = 60
 /** How often a pass stores its place. */
-const markMs = 5_000
+const checkpointIntervalMs = 5_000
 /** Added to the size of each record, because many small records take time too. */
 const keyBytes = 64
 
 /**
  * Worker for `scrub/THREAD`: reads every record of a data thread at a limited pace. Disk errors are thus found while other
  * replicas still have the data. The thread's vnodes verify the checksums and have damaged records repaired. After a start,
- * the stored mark says whether a pass was interrupted, or when the next one is due.
+ * the stored checkpoint says whether a pass was interrupted, or when the next one is due.
  * @see Schroeder, Damouras, Gill: Understanding latent sector errors and how to protect against them (FAST 2010)
  */
 export const scrubAgent = workerBehaviour<ScrubState, VnodeReply>({
@@ -46,7 +46,7 @@ export const scrubAgent = workerBehaviour<ScrubState, VnodeReply>({
     ...state,
     task: new Task(state.waiter),
     partitions: undefined,
-    markedMs: Number.NEGATIVE_INFINITY,
+    checkpointedMs: Number.NEGATIVE_INFINITY,
     figures: { partitions: 0, keys: 0, bytes: 0, corrupt: 0, skipped: 0 },
     read: metrics.counter('scrub_bytes_total', 'Bytes of records that were read to verify their checksums')
   }),
@@ -87,17 +87,17 @@ function* steps(state: ScrubState, partitions: number[], context: ScrubContext):
   const stored = first < 0 ? undefined : yield* ask(state, indexOf(state), 'scrub-mark', undefined, context)
   let after: Key | undefined
   if (stored === undefined) partitions.splice(first, 1)
-  else if (followsMark(state, stored.mark, context)) {
-    const { mark } = stored
+  else if (followsCheckpoint(state, stored.mark, context)) {
+    const { mark: checkpoint } = stored
     // Hosts that started together do not scrub together.
-    const dueInMs = mark === undefined ? periodMs * context.random() : mark.dueMs - context.wallMs()
-    if (mark === undefined || dueInMs > 0) {
-      // A mark from a clock that was ahead must not stop the scrub for long.
+    const dueInMs = checkpoint === undefined ? periodMs * context.random() : checkpoint.dueMs - context.wallMs()
+    if (checkpoint === undefined || dueInMs > 0) {
+      // A checkpoint from a clock that was ahead must not stop the scrub for long.
       rest(state, Math.min(dueInMs, drawn(periodMs, 1)), true, context)
       return
     }
-    while (partitions.length > 0 && byPart(partitions.at(-1)!, mark.partition) < 0) partitions.pop()
-    if (partitions.at(-1) === mark.partition) after = mark.after
+    while (partitions.length > 0 && byPart(partitions.at(-1)!, checkpoint.partition) < 0) partitions.pop()
+    if (partitions.at(-1) === checkpoint.partition) after = checkpoint.after
   }
   while (partitions.length > 0) {
     const page = yield* ask(state, partitions.at(-1)!, 'scrubbed', after, context)
@@ -111,11 +111,13 @@ function* steps(state: ScrubState, partitions: number[], context: ScrubContext):
 }
 
 /** A pass that is due or requested reads everything, unless it only replaces a worker that was lost. */
-function followsMark(state: ScrubState, mark: ScrubMark | undefined, context: ScrubContext): boolean {
-  return state.args.afterReturn === true || (mark?.dueMs === 0 && mark.incarnation === selfIn(state, context)?.incarnation)
+function followsCheckpoint(state: ScrubState, checkpoint: ScrubCheckpoint | undefined, context: ScrubContext): boolean {
+  return (
+    state.args.afterReturn === true || (checkpoint?.dueMs === 0 && checkpoint.incarnation === selfIn(state, context)?.incarnation)
+  )
 }
 
-/** Asks for the stored mark, or for a page. @returns undefined if the partition is skipped, since it does not answer */
+/** Asks for the stored checkpoint, or for a page. @returns undefined if the partition is skipped, since it does not answer */
 function* ask<K extends 'scrub-mark' | 'scrubbed'>(
   state: ScrubState,
   partition: number,
@@ -128,7 +130,7 @@ function* ask<K extends 'scrub-mark' | 'scrubbed'>(
     kind === 'scrubbed' ? { kind: 'scrub', after, replyTo } : { kind: 'read-scrub-mark', replyTo }
   for (let attempt = 0; attempt < (after === undefined ? attemptsMax : laterAttemptsMax); attempt++) {
     const askedMs = context.now()
-    if (kind === 'scrubbed' && askedMs >= state.markedMs + markMs)
+    if (kind === 'scrubbed' && askedMs >= state.checkpointedMs + checkpointIntervalMs)
       store(state, { dueMs: 0, partition, after, incarnation: selfIn(state, context)?.incarnation }, context)
     const [reply] = yield* state.task.askEach([{ to, message }], { budgetMs: pageMs, withinMs: pageMs })
     if (reply?.kind === kind) return reply as Extract<VnodeReply, { kind: K }>
@@ -149,9 +151,9 @@ function* takePage(state: ScrubState, page: Extract<VnodeReply, { kind: 'scrubbe
   yield* state.task.pause(((page.bytes + page.keys * keyBytes) * 1_000) / settingsIn(context).bytesPerSecond)
 }
 
-function store(state: ScrubState, mark: ScrubMark, context: ScrubContext): void {
-  state.markedMs = context.now()
-  context.signal(vnodeOf(state, indexOf(state), context), { kind: 'mark-scrub', mark })
+function store(state: ScrubState, checkpoint: ScrubCheckpoint, context: ScrubContext): void {
+  state.checkpointedMs = context.now()
+  context.signal(vnodeOf(state, indexOf(state), context), { kind: 'mark-scrub', mark: checkpoint })
 }
 
 /** Ends this run. @param isPart it has read nothing */

@@ -27,7 +27,7 @@ export function vectorIn(floors: readonly LookedUpFloor[], key: Key): Floor | un
  * Floors of the owner from which this vnode takes the partition over. Each holds here for the keys that have been compared with
  * that owner, as long as the store loses no write.
  */
-export class FloorIntake {
+export class FloorTakeover {
   readonly floors: readonly LookedUpFloor[]
   readonly #id: string
   readonly #store: RecordStore
@@ -44,7 +44,9 @@ export class FloorIntake {
     this.#upTo = after
   }
 
-  /** Whether this is the intake `id`, it has compared all keys up to `after`, and the store has lost no write since it began. */
+  /**
+   * Whether this is the takeover `id`, it has compared all keys up to `after`, and the store has lost no write since it began.
+   */
   isAt(id: string, after: Key): boolean {
     return this.#id === id && this.#hasLostNoWrite && this.#covers(after)
   }

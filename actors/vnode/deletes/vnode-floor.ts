@@ -3,7 +3,7 @@ import { assert } from '../../../model/assertion.ts'
 import { covers as isSeen, join as joinContexts } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { admitted, type Floor, isPurgeable, stripped } from '../../../model/deletes/floor.ts'
-import { hintsEnd, hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
+import { hintsEnd, hintsStart, fallbackIdOf } from '../../../model/repair/hint.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
 import {
@@ -27,7 +27,7 @@ import { acknowledge, refuse, SettledWrites } from '../writes/acknowledgement.ts
 import { firstChosen } from '../scans/chosen-keys.ts'
 import type { NoteRepair } from '../repair/damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
-import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
+import { FloorTakeover, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
 import { openRestores } from '../moves/vnode-restore.ts'
@@ -74,7 +74,7 @@ export class VnodeFloors {
   #prepared: Prepared | undefined
   /** The most that any round has been able to prove since this vnode started. */
   #bound: Floor = []
-  #intake: FloorIntake | undefined
+  #takeover: FloorTakeover | undefined
   #prepares = 0
   /** Number of floors being written. */
   #enforcing = 0
@@ -88,12 +88,12 @@ export class VnodeFloors {
   }
 
   get isAny(): boolean {
-    return this.#kept.length > 0 || this.#prepared !== undefined || this.#intake !== undefined
+    return this.#kept.length > 0 || this.#prepared !== undefined || this.#takeover !== undefined
   }
 
   /** Whether a record with these versions may be merged without `admit`. @param dots flat, as in `SiblingsOutline` */
   admitsAll(key: Key, dots: readonly number[]): boolean {
-    if (this.#prepared !== undefined || this.#intake !== undefined) return false
+    if (this.#prepared !== undefined || this.#takeover !== undefined) return false
     const floor = vectorIn(this.#kept, key)
     if (floor !== undefined) for (let at = 0; at < dots.length; at += 2) if (covers(floor, dots[at]!, dots[at + 1]!)) return false
     return true
@@ -119,18 +119,18 @@ export class VnodeFloors {
   /** The floor that holds here for the key's class; undefined if there is none. */
   vectorFor(key: Key): Floor | undefined {
     const floor = vectorIn(this.#kept, key)
-    const theirs = this.#intake?.vectorFor(key)
+    const theirs = this.#takeover?.vectorFor(key)
     return floor === undefined || theirs === undefined ? (floor ?? theirs) : join(floor, theirs)
   }
 
   /** Set while the partition is being taken over from another owner. */
-  get intake(): FloorIntake | undefined {
-    return this.#intake
+  get takeover(): FloorTakeover | undefined {
+    return this.#takeover
   }
 
   /** Called for the first page. @param floors the owner's floors, as they were before any record was read */
-  beginIntake(id: string, floors: readonly KeptFloor[]): void {
-    this.#intake = new FloorIntake(id, floors, systemKeysEnd, this.#store)
+  beginTakeover(id: string, floors: readonly KeptFloor[]): void {
+    this.#takeover = new FloorTakeover(id, floors, systemKeysEnd, this.#store)
   }
 
   /** Called for each page. The owner may have purged tombstones since the first one, which then never arrive here. */
@@ -142,14 +142,14 @@ export class VnodeFloors {
    * All pages have arrived, so the owner's floors now hold here too.
    * @param onSettled called once they are flushed, or with the fault
    */
-  endIntake(onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
-    const adopted = this.#intake?.floors ?? []
-    this.#intake = undefined
+  endTakeover(onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
+    const adopted = this.#takeover?.floors ?? []
+    this.#takeover = undefined
     const all = new SettledWrites(this.#partition, context, onSettled)
     for (const { n, vector, classes } of adopted) {
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
-      if (own !== undefined && !descends(own.vector, vector)) reached('an intake changes a floor')
+      if (own !== undefined && !descends(own.vector, vector)) reached('a takeover changes a floor')
       const completion = all.expect()
       this.#enforce(
         own,
@@ -166,10 +166,12 @@ export class VnodeFloors {
     return this.#enforcing > 0
   }
 
-  /** Takes some buckets out of all floors, because their records are handed over. Any intake or round in progress is abandoned. */
+  /**
+   * Takes some buckets out of all floors, because their records are handed over. Any takeover or round in progress is abandoned.
+   */
   narrow(buckets: BucketChoice, onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
     this.#prepared = undefined
-    this.#intake = undefined
+    this.#takeover = undefined
     const all = new SettledWrites(this.#partition, context, onSettled)
     for (const own of [...this.#kept]) {
       const completion = all.expect()
@@ -179,11 +181,11 @@ export class VnodeFloors {
     all.close()
   }
 
-  /** Gives up all floors, because the partition is handed over. Any intake or round in progress is abandoned. */
+  /** Gives up all floors, because the partition is handed over. Any takeover or round in progress is abandoned. */
   letGo(): void {
     this.#kept.length = 0
     this.#prepared = undefined
-    this.#intake = undefined
+    this.#takeover = undefined
   }
 
   /** The floor for the key that all owners keep. @param agreed by class */
@@ -311,8 +313,8 @@ export class VnodeFloors {
     const ids: number[] = []
     // If an id has lost a write, its other writes may still be in transit.
     const counter = dots.hasNoGaps ? dots.counter : 0
-    ids.push(dots.vnode, counter, standInIdOf(dots.vnode), counter)
-    for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
+    ids.push(dots.vnode, counter, fallbackIdOf(dots.vnode), counter)
+    for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, fallbackIdOf(vnode), 0)
     const wallMs = context.wallMs()
     const clock = { wallMs, steadyMs: shared.clock.timeAt(wallMs, context.now()) }
     // Hosts of an earlier release only look at `hints`.

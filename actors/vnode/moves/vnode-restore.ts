@@ -17,21 +17,23 @@ const restoresEnd = '\0s' as Key
 const receiptsStart = '\0w' as Key
 const receiptsEnd = '\0x' as Key
 const idPattern = /^[A-Za-z0-9_-]{1,64}$/
-/** The value of a receipt, or of the mark for all buckets: an empty record, so that the repair of damaged records can decode it. */
-const mark = encodeSiblings(emptySiblings)
+/**
+ * The value of a receipt, or of a restore of all buckets: an empty record, so that the repair of damaged records can decode it.
+ */
+const emptyRecord = encodeSiblings(emptySiblings)
 /** Restores of more buckets than this count as one of all buckets. */
-const markedBucketsMax = 64
-/** Marks that one message closes. There is one for each cluster whose backups were restored. */
-const marksMax = 1_024
+const listedBucketsMax = 64
+/** Open restores that one message closes. There is one for each cluster whose backups were restored. */
+const openRestoresMax = 1_024
 
-/** Keeps the marks of open restores and the receipts of cuts on disk. */
+/** Keeps the records of open restores and the receipts of cuts on disk. */
 export function markRestore(partition: number, message: RestoreMessage, context: VnodeContext): void {
   const { store } = context.resources
   if (message.kind === 'list-receipts')
     return context.send(message.replyTo, { kind: 'receipts', receipts: receiptsOf(store, partition, message.cut) })
   if ('id' in message && message.id !== undefined && !idPattern.test(message.id)) return refuse(message.replyTo, badId, context)
   const writes = new SettledWrites(partition, context, why => acknowledge(message.replyTo, why, context))
-  const write = (key: string, record = mark) => store.write(partition, key as Key, record, 'flushed', writes.expect())
+  const write = (key: string, record = emptyRecord) => store.write(partition, key as Key, record, 'flushed', writes.expect())
   if (message.kind === 'keep-receipt') {
     const kept = keysBetween(store, partition, receiptsStart, receiptsEnd)
     if (kept.length >= limits.receiptsMax) store.erase(partition, kept[0]!, writes.expect())
@@ -39,35 +41,35 @@ export function markRestore(partition: number, message: RestoreMessage, context:
     write(`${receiptsStart}${message.cut}/${bucket}/${needed}/${lost}`)
   } else if (message.kind === 'open-restore') {
     const key = `${restoresStart}${message.id}` as Key
-    write(key, widenedMark(store, partition, key, message.bucket))
+    write(key, widenedRecord(store, partition, key, message.bucket))
   } else {
-    const keys = message.id === undefined ? marksOf(store, partition) : [`${restoresStart}${message.id}` as Key]
+    const keys = message.id === undefined ? openRestoreKeys(store, partition) : [`${restoresStart}${message.id}` as Key]
     for (const key of keys) store.erase(partition, key, writes.expect())
   }
   writes.close()
 }
 
-/** Restores of one cluster's backups share a mark. Its one value lists their buckets. */
-function widenedMark(store: RecordStore, partition: number, key: Key, bucket: string | undefined): Uint8Array {
-  const earlier = marksOf(store, partition).includes(key) ? bucketsMarked(store, partition, key) : []
-  if (bucket === undefined || earlier === undefined) return mark
+/** Restores of one cluster's backups share a record. Its one value lists their buckets. */
+function widenedRecord(store: RecordStore, partition: number, key: Key, bucket: string | undefined): Uint8Array {
+  const earlier = openRestoreKeys(store, partition).includes(key) ? bucketsListed(store, partition, key) : []
+  if (bucket === undefined || earlier === undefined) return emptyRecord
   const buckets = [...new Set([...earlier, bucket])]
-  if (buckets.length > markedBucketsMax) return mark
+  if (buckets.length > listedBucketsMax) return emptyRecord
   const value = Buffer.from(JSON.stringify(buckets))
   const version = { vnode: 1, counter: 1, value, contentType: '', modifiedMs: 0, expiresMs: 0, tombstone: false }
   return encodeSiblings({ context: { vector: [1, 1], cloud: [] }, versions: [version] })
 }
 
-/** @returns undefined if the mark is for all buckets, or damaged */
-function bucketsMarked(store: RecordStore, partition: number, key: Key): readonly string[] | undefined {
+/** @returns undefined if the record is for all buckets, or damaged */
+function bucketsListed(store: RecordStore, partition: number, key: Key): readonly string[] | undefined {
   const record = readIfSound(store, partition, key)
   const value = record && decodeSiblings(record).versions[0]?.value
   return value && (JSON.parse(Buffer.from(value).toString()) as string[])
 }
 
 /** Includes damaged ones. */
-function marksOf(store: RecordStore, partition: number): Key[] {
-  const { pairs, corrupt } = store.scan(partition, restoresStart, marksMax, restoresEnd)
+function openRestoreKeys(store: RecordStore, partition: number): Key[] {
+  const { pairs, corrupt } = store.scan(partition, restoresStart, openRestoresMax, restoresEnd)
   return [...pairs.map(({ key }) => key), ...corrupt]
 }
 
@@ -85,9 +87,9 @@ function keysBetween(store: RecordStore, partition: number, start: Key, end: Key
 
 /** The buckets of this partition in which records of a backup may still arrive. */
 export function openRestores(store: RecordStore, partition: number): Obstacle[] {
-  return marksOf(store, partition).flatMap(
+  return openRestoreKeys(store, partition).flatMap(
     (key): Obstacle[] =>
-      bucketsMarked(store, partition, key)?.map(bucket => ({ cause: 'restore', bucket })) ?? [{ cause: 'restore' }]
+      bucketsListed(store, partition, key)?.map(bucket => ({ cause: 'restore', bucket })) ?? [{ cause: 'restore' }]
   )
 }
 

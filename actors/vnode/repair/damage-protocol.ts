@@ -3,7 +3,7 @@ import type { Key } from '../../../model/key.ts'
 import type { Settlement } from '../deletes/floor-protocol.ts'
 
 /** How far the scrub of a data thread has come. It is stored in the thread's first partition, so it survives a restart. */
-export interface ScrubMark {
+export interface ScrubCheckpoint {
   /** When the next pass begins, in milliseconds since 1970; 0 during a pass. */
   readonly dueMs: number
   /** The partition that is being read, and the last key that was read there. */
@@ -17,8 +17,8 @@ export interface ScrubMark {
 export type RepairMessage =
   /** Verifies the checksums of a page of records, including the system's own. The reply is `scrubbed`. */
   | { readonly kind: 'scrub'; readonly after: Key | undefined; readonly replyTo: Ref<RepairReply | Settlement> }
-  /** Stores the scrub's mark. There is no reply: if it is lost, some records are read twice. */
-  | { readonly kind: 'mark-scrub'; readonly mark: ScrubMark }
+  /** Stores the scrub's checkpoint. There is no reply: if it is lost, some records are read twice. */
+  | { readonly kind: 'mark-scrub'; readonly mark: ScrubCheckpoint }
   /** The reply is `scrub-mark`. */
   | { readonly kind: 'read-scrub-mark'; readonly replyTo: Ref<RepairReply | Settlement> }
   /**
@@ -35,7 +35,7 @@ export type RepairMessage =
   | { readonly kind: 'remind' }
 
 /** Replies that the scrub agent handles. */
-export type RepairReply = Scrubbed | { readonly kind: 'scrub-mark'; readonly mark: ScrubMark | undefined }
+export type RepairReply = Scrubbed | { readonly kind: 'scrub-mark'; readonly mark: ScrubCheckpoint | undefined }
 
 interface Scrubbed {
   readonly kind: 'scrubbed'

@@ -7,7 +7,7 @@ import {
   hintsStart,
   hintsStartOf,
   keyOfHint,
-  standInIdOf,
+  fallbackIdOf,
   targetOfHint
 } from '../../../model/repair/hint.ts'
 import type { Key } from '../../../model/key.ts'
@@ -88,8 +88,8 @@ export class VnodeHints {
     const known = own === undefined ? local : mergeOfKey(message.key, decodeSiblings(own), local, context)
     const unmet = conditionFault(message.condition, known, context.wallMs())
     if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
-    reached('a stand-in mints a write')
-    const vnode = standInIdOf(dots.vnode)
+    reached('a fallback mints a write')
+    const vnode = fallbackIdOf(dots.vnode)
     const counter = dots.next()
     const { value, contentType, expiresMs, tombstone } = message
     const modifiedMs = mintedStampOf(message, known, busyKeys, context)
@@ -246,7 +246,7 @@ export class VnodeHints {
     if (record === undefined) return
     // A later write was merged into the hint; it has to be delivered too.
     if (digestOf(record) !== digest) return reached('a hint changes during its delivery')
-    if (counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
+    if (counterSeen(decodeSiblings(record).context, fallbackIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
     const done = this.#change(hintKey, context, (why, isScanned) => {
       if (why === undefined && isScanned) this.#ledger.found(this.#hints, target)
       if (why === undefined) this.#ledger.delivered(this.#hints, target)
@@ -303,7 +303,7 @@ function declineHint(key: Key, before: Uint8Array | undefined, after: Uint8Array
 
 function entriesFault(written: Siblings, local: Siblings): Fault | undefined {
   const entries = entriesOf(written.context)
-  if (entries <= limits.standInEntriesMax || entries <= entriesOf(local.context)) return undefined
-  const detail = `the owners of the key are away, and ${entries} writes were made in their place, over the limit of ${limits.standInEntriesMax}: try again when they are back`
-  return fault('unavailable', detail, { limit: limits.standInEntriesMax, size: entries, outcome: 'refused' })
+  if (entries <= limits.fallbackEntriesMax || entries <= entriesOf(local.context)) return undefined
+  const detail = `the owners of the key are away, and ${entries} writes were made in their place, over the limit of ${limits.fallbackEntriesMax}: try again when they are back`
+  return fault('unavailable', detail, { limit: limits.fallbackEntriesMax, size: entries, outcome: 'refused' })
 }

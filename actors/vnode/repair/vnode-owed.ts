@@ -54,7 +54,7 @@ export class VnodeOwed {
 
   /**
    * Must be called in the turn in which `siblings` was minted, before it is stored.
-   * @param isKeptHere false if this host stands in for the owners and will hand the record over; the note then keeps a copy
+   * @param isKeptHere false if this host is a fallback for the owners and will hand the record over; the note then keeps a copy
    */
   owe(
     key: Key,

@@ -9,7 +9,7 @@ import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type Completion, CorruptRecord, readIfSound } from '../../../storage/record-store.ts'
 import type { RepairWanted } from '../../repair/scrub/record-repairer-protocol.ts'
 import { acknowledge, SettledWrites } from '../writes/acknowledgement.ts'
-import type { NoteRepair, RepairMessage, RepairReply, ScrubMark } from './damage-protocol.ts'
+import type { NoteRepair, RepairMessage, RepairReply, ScrubCheckpoint } from './damage-protocol.ts'
 import type { Settlement } from '../deletes/floor-protocol.ts'
 import { recount } from '../scans/recounter.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
@@ -20,7 +20,7 @@ import type { VnodeRecords } from '../writes/vnode-records.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
 const scrubPairs = 128
-const scrubMarkKey = '\0c' as Key
+const scrubCheckpointKey = '\0c' as Key
 const ignored: Completion = Object.freeze({ settled() {} })
 /** How often to remind the repairer, which forgets its queue when it restarts. */
 const remindMs = 10_000
@@ -68,11 +68,11 @@ export class VnodeRepair {
       case 'scrub':
         return this.#scrub(message, context)
       case 'mark-scrub':
-        return this.#mark(message.mark, context)
+        return this.#storeCheckpoint(message.mark, context)
       case 'read-scrub-mark': {
-        const record = readIfSound(context.resources.store, this.#partition, scrubMarkKey)
-        const mark = record && (JSON.parse(Buffer.from(record).toString()) as ScrubMark)
-        return context.send(message.replyTo, { kind: 'scrub-mark', mark })
+        const record = readIfSound(context.resources.store, this.#partition, scrubCheckpointKey)
+        const checkpoint = record && (JSON.parse(Buffer.from(record).toString()) as ScrubCheckpoint)
+        return context.send(message.replyTo, { kind: 'scrub-mark', mark: checkpoint })
       }
       case 'repair-record':
         return this.#write(message.key, message.siblings, message.replyTo, context)
@@ -115,8 +115,8 @@ export class VnodeRepair {
 
   #repairIfNote(key: Key, message: string, context: VnodeContext): boolean {
     if (key > systemKeysEnd) return false
-    if (key === scrubMarkKey) this.#mark({ dueMs: 0, partition: 0 }, context)
-    const outcome = key === scrubMarkKey ? 'repaired' : this.#repairNote(key)
+    if (key === scrubCheckpointKey) this.#storeCheckpoint({ dueMs: 0, partition: 0 }, context)
+    const outcome = key === scrubCheckpointKey ? 'repaired' : this.#repairNote(key)
     if (outcome === 'no-note') return false
     this.#corrupt.add()
     if (outcome === 'repaired') this.#repaired.add()
@@ -137,8 +137,8 @@ export class VnodeRepair {
     if (this.#isReminding) context.after(remindMs, { kind: 'remind' })
   }
 
-  #mark(mark: ScrubMark, { resources }: VnodeContext): void {
-    resources.store.write(this.#partition, scrubMarkKey, Buffer.from(JSON.stringify(mark)), 'committed', ignored)
+  #storeCheckpoint(checkpoint: ScrubCheckpoint, { resources }: VnodeContext): void {
+    resources.store.write(this.#partition, scrubCheckpointKey, Buffer.from(JSON.stringify(checkpoint)), 'committed', ignored)
   }
 
   #scrub(message: Extract<RepairMessage, { kind: 'scrub' }>, context: VnodeContext): void {

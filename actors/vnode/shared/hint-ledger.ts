@@ -10,7 +10,7 @@ export interface PartitionHints {
   count: NoteCount
   /** Writes and erasures in flight. */
   unsettled: number
-  /** Whether everything that this host minted here as a stand-in is still here: see `writeStandIn`. */
+  /** Whether everything that this host minted here as a fallback is still here: see `writeAsFallback`. */
   isComplete: boolean
 }
 

@@ -3,7 +3,7 @@ import { clearedIn } from '../../../model/deletes/clearing.ts'
 import { isErased } from '../../../model/deletes/erasure.ts'
 import { isOfLaterEra, withEra, withoutEra } from '../../../model/versions/era.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { writeStandIn } from '../../../model/repair/hint.ts'
+import { writeAsFallback } from '../../../model/repair/hint.ts'
 import { limits } from '../../../model/limits.ts'
 import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
 import { seenStampOf, withCredibleStamp, withSeenStamp } from '../../../model/versions/seen-stamp.ts'
@@ -194,7 +194,7 @@ export function withQuorumRecord(message: Write, known: Siblings): Write {
 }
 
 /**
- * Adds the version of a write to what this replica holds, as an owner or as a stand-in.
+ * Adds the version of a write to what this replica holds, as an owner or as a fallback.
  * @param hasNoGaps see `write`
  */
 export function withVersion(
@@ -236,7 +236,7 @@ function recordAfter(
     )
   const isOutdated = message.isSetImplied === true && isOfLaterEra(local.context, message.era)
   const replaced = message.replacesAll === true && !isOutdated ? join(local.context, seen) : seen
-  const add = message.standIn === undefined ? write : writeStandIn
+  const add = message.fallbackFor === undefined ? write : writeAsFallback
   if (message.clears !== undefined) {
     const { seen: cleared, modifiedMs } = clearedIn(local, message.clears, message.modifiedMs)
     return keptBy(message.resolver, add(local, cleared, { ...sibling, modifiedMs }, hasNoGaps))

@@ -82,7 +82,7 @@ export function mint(state: WritingVnode, message: Write, context: VnodeContext)
   const before = recordIn(state.partition, key, context, true)
   // The mailbox has checked an earlier reading of the clock. If the thread froze since, the write would outrank later ones.
   if (context.now() >= context.deadlineMs) return refuse(replyTo, timeIsUp, context)
-  if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, state.busyKeys, context)
+  if (message.fallbackFor !== undefined) return state.hints.mint(message, message.fallbackFor, before, state.busyKeys, context)
   const draft = draftOf(state, message, before, context)
   if ('code' in draft) return refuse(replyTo, draft, context)
   if (draft.kind === 'crowded') return context.send(replyTo, draft)

@@ -1,5 +1,5 @@
 import { join, type CausalContext } from '../../../model/causal-context.ts'
-import { stampIn } from '../../../model/consistent/shown-value.ts'
+import { serialIn } from '../../../model/consistent/shown-value.ts'
 import type { Key } from '../../../model/key.ts'
 
 /**
@@ -41,7 +41,7 @@ export class SessionMemory {
   /** Records the context that a write returned. */
   remember(key: Key, context: CausalContext): void {
     // A consistent bucket orders all writes by itself, and would take the context for a condition.
-    if (stampIn(context) !== 0) return void this.#keys.delete(key)
+    if (serialIn(context) !== 0) return void this.#keys.delete(key)
     const seen = this.#keys.get(key)
     if (seen !== undefined) {
       seen.context = join(seen.context, context)

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../model/backoff.ts'
 import { holderType } from '../../../model/consistent/lock-holder.ts'
-import { stampIn } from '../../../model/consistent/shown-value.ts'
+import { serialIn } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault, type FaultCode, isFinal } from '../../../model/fault.ts'
 import { hexOf } from '../../../model/hex-word.ts'
 import { type Key, keyBytesOf } from '../../../model/key.ts'
@@ -173,7 +173,7 @@ export class LockClaim {
       this.check()
     })
     this.#pause = term.at(renewalShare, () => this.#next())
-    this.#fence ??= stampIn(context)
+    this.#fence ??= serialIn(context)
     if (isNew) this.#ports.onHeld(this.#fence)
   }
 

@@ -369,10 +369,7 @@ function assertMayEnd(draft: Draft, change: Change): void {
   assert(
     future.every(
       owner =>
-        hasPromised(owner, arrival) ||
-        owner.uid === change.standsInFor?.uid ||
-        removed.has(owner.uid) ||
-        hasLostDisk(owner, members)
+        hasPromised(owner, arrival) || owner.uid === change.actsFor?.uid || removed.has(owner.uid) || hasLostDisk(owner, members)
     ),
     'a change ends only when each future owner has its data, or is lost'
   )

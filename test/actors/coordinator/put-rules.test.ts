@@ -29,9 +29,9 @@ function endOf(facts: Partial<PutFacts>, events: readonly PutEvent[]): PutStage 
 }
 
 for (const [what, facts, events, stage] of [
-  ['a put meets a sibling and a stand-in', {}, ['minted', 'rival', 'met-sloppily'], 'acknowledged'],
+  ['a put meets a sibling and a fallback', {}, ['minted', 'rival', 'met-sloppily'], 'acknowledged'],
   ['a set meets a sibling', { isUnreadSet: true }, ['minted', 'rival', 'met'], 'reading'],
-  ['a set needs a stand-in', { isUnreadSet: true }, ['minted', 'met-sloppily'], 'reading'],
+  ['a set needs a fallback', { isUnreadSet: true }, ['minted', 'met-sloppily'], 'reading'],
   ['a set meets a later stamp', { isUnreadSet: true, mustWin: true }, ['minted', 'rival', 'met'], 'restamping'],
   ['a write keeps meeting later stamps', { mustWin: true, restamps: restampsMax }, ['minted', 'rival', 'met'], 'acknowledged'],
   ['the key has changed since the read', { mayRecheck: true }, ['changed'], 'rechecking'],

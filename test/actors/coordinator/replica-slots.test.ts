@@ -32,20 +32,20 @@ function setOf(replicas: readonly Replica[], fallbacks: readonly string[] = []):
 const usual: SlotTerms = { id: 1, needed: 2, groups: [], primariesNeeded: 0, durableNeeded: 0, isSloppy: true, startedMs: 0 }
 const owners = ['a', 'b', 'c'].map(name => replicaOf(name, { isPresent: true }))
 
-t.test('replica slots: N=3 W=2, two owners fail → unmet, until a fallback stands in for one of them', async t => {
+t.test('replica slots: N=3 W=2, two owners fail → unmet, until a fallback answers for one of them', async t => {
   const slots = new ReplicaSlots(setOf(owners, ['d', 'e']), usual)
   for (const slot of [0, 1, 2]) slots.asked(slot)
   slots.failed(0)
   slots.failed(1)
   t.equal(slots.verdict, 'unmet')
-  const standIn = slots.standIn(1)
-  t.equal(standIn, 3)
-  t.equal(slots.replicaAt(standIn)?.host.name, 'd')
-  t.equal(slots.ownerOf(standIn).host.name, 'b')
+  const fallback = slots.addFallback(1)
+  t.equal(fallback, 3)
+  t.equal(slots.replicaAt(fallback)?.host.name, 'd')
+  t.equal(slots.ownerOf(fallback).host.name, 'b')
   t.equal(slots.verdict, 'waiting')
-  slots.asked(standIn)
+  slots.asked(fallback)
   slots.answered(2, true)
-  slots.answered(standIn, true)
+  slots.answered(fallback, true)
   t.equal(slots.verdict, 'met')
   t.equal(slots.isWaiting, false)
   t.same(
@@ -61,7 +61,7 @@ t.test('replica slots: W=2, a late owner and two hints for it answer in any orde
     [4, 3, 1]
   ]) {
     const slots = new ReplicaSlots(setOf(owners, ['d', 'e']), { ...usual, leavesHints: true })
-    for (const slot of [0, 1, 2, slots.standIn(1), slots.standIn(1)]) slots.asked(slot)
+    for (const slot of [0, 1, 2, slots.addFallback(1), slots.addFallback(1)]) slots.asked(slot)
     for (const slot of order) slots.answered(slot, true)
     t.same([slots.verdict, slots.counted().map(({ host }) => host.name)], ['waiting', ['b']])
     slots.answered(0, true)
@@ -69,9 +69,9 @@ t.test('replica slots: W=2, a late owner and two hints for it answer in any orde
   }
 })
 
-t.test('replica slots: R=2, a late owner and its stand-in answer → both count, since each has read a record', async t => {
+t.test('replica slots: R=2, a late owner and its fallback answer → both count, since each has read a record', async t => {
   const slots = new ReplicaSlots(setOf(owners, ['d']), usual)
-  for (const slot of [slots.standIn(1), 1]) slots.answered(slot, true)
+  for (const slot of [slots.addFallback(1), 1]) slots.answered(slot, true)
   t.equal(slots.verdict, 'met')
 })
 
@@ -79,17 +79,17 @@ t.test('replica slots: strict quorum, a fallback answers → it does not count',
   const slots = new ReplicaSlots(setOf(owners, ['d']), { ...usual, isSloppy: false })
   slots.failed(0)
   slots.failed(1)
-  slots.answered(slots.standIn(0), true)
+  slots.answered(slots.addFallback(0), true)
   t.equal(slots.verdict, 'unmet')
   t.same(slots.counted(), [])
 })
 
-t.test('replica slots: no fallback left → no slot for a stand-in', async t => {
+t.test('replica slots: no fallback left → no slot for a fallback', async t => {
   const slots = new ReplicaSlots(setOf(owners, ['d']), usual)
-  t.equal(slots.standIn(0), 3)
-  t.equal(slots.standIn(1), -1)
+  t.equal(slots.addFallback(0), 3)
+  t.equal(slots.addFallback(1), -1)
   t.equal(slots.count, 4)
-  t.equal(new ReplicaSlots(setOf(owners), usual).standIn(0), -1)
+  t.equal(new ReplicaSlots(setOf(owners), usual).addFallback(0), -1)
 })
 
 t.test('replica slots: waitingOn a host or one of its threads → its slots that were asked and have not answered', async t => {
@@ -142,7 +142,7 @@ function verdictOf(slots: ReplicaSlots, { isSloppy, ...terms }: SlotTerms, durab
 }
 
 t.test(
-  'replica slots: any answers, failures and stand-ins, with any other lists of owners → the same verdict as counting again',
+  'replica slots: any answers, failures and fallbacks, with any other lists of owners → the same verdict as counting again',
   async t => {
     const replica = fc.record({ isReachable: fc.boolean() })
     const group = fc.record({
@@ -150,7 +150,7 @@ t.test(
       needed: fc.nat(4),
       isOptional: fc.boolean()
     })
-    const step = fc.record({ slot: fc.nat(11), event: fc.constantFrom('answered', 'flushed', 'failed', 'stand-in') })
+    const step = fc.record({ slot: fc.nat(11), event: fc.constantFrom('answered', 'flushed', 'failed', 'fallback') })
     fc.assert(
       fc.property(
         fc.array(replica, { minLength: 1, maxLength: 5 }),
@@ -183,8 +183,8 @@ t.test(
           const durable = new Set<number>()
           for (const { slot: index, event } of steps) {
             const slot = index % slots.count
-            if (event === 'stand-in') {
-              slots.standIn(slots.ownerSlotOf(slot))
+            if (event === 'fallback') {
+              slots.addFallback(slots.ownerSlotOf(slot))
             } else if (slots.is(slot, 'idle')) {
               slots.asked(slot)
               if (event === 'failed') slots.failed(slot)

@@ -38,7 +38,7 @@ t.test('watchers: limits of a bucket and of a client → refused with the limit 
     { prefix: 'orders-old\0', client: 'user shop' }
   ]
   const excess = (bucket: string, client: string | undefined, ofBucket: number, ofClient: number) =>
-    limits.excess({ bucket, client }, { ofBucket, ofClient }, open, 0)
+    limits.enforce({ bucket, client }, { ofBucket, ofClient }, open, 0)
   t.equal(excess('orders', 'user shop', 3, 3), undefined)
   t.equal(excess('orders', undefined, 0, 1), undefined, 'the door has counted it')
   fits(t, excess('orders', 'user shop', 2, 0), { code: 'rate_limited', limit: 2, detail: /^bucket orders may have 2 open feeds/ })

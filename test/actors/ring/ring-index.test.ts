@@ -21,11 +21,11 @@ t.test('ring index: three hosts, one suspect → only the other two are asked, s
   t.same(reachableOwners(indexOf(['up', 'up', 'suspect'])), ['a', 'b'])
 })
 
-t.test('ring index: three hosts, one down and one suspect → the suspect is asked, since no host can stand in', async t => {
+t.test('ring index: three hosts, one down and one suspect → the suspect is asked, since there is no fallback', async t => {
   t.same(reachableOwners(indexOf(['up', 'down', 'suspect'])), ['a', 'c'])
 })
 
-t.test('ring index: five hosts, two owners suspect → the healthy hosts stand in, in ring order', async t => {
+t.test('ring index: five hosts, two owners suspect → the healthy hosts are fallbacks, in ring order', async t => {
   const ring = indexOf(['up', 'suspect', 'suspect', 'up', 'up'])
   t.same(reachableOwners(ring), ['a'])
   const set = ring.replicasOf(0, { n: 3 })

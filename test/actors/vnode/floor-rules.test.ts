@@ -4,7 +4,7 @@ import { mergedBytes } from '../../../actors/vnode/writes/merged-bytes.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { seenStampId } from '../../../model/versions/seen-stamp.ts'
 import { limits } from '../../../model/limits.ts'
-import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
+import { hintKeyOf, fallbackIdOf } from '../../../model/repair/hint.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
 import type { Purges } from '../../../model/deletes/purges.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
@@ -39,7 +39,7 @@ import {
 const guard = send({ kind: 'guard-floor' })
 const guardStrays = send({ kind: 'guard-floor', strays: allBuckets })
 const guarded = (fields: object) => ({ replies: [{ kind: 'floor-guarded', ...fields }] })
-const mintedTo = (counter: number) => guarded({ ids: [ownId, counter, standInIdOf(ownId), counter] })
+const mintedTo = (counter: number) => guarded({ ids: [ownId, counter, fallbackIdOf(ownId), counter] })
 const openRestore = send({ kind: 'open-restore', id: 'r' })
 const lostWrite = [diskFills, write(), diskFrees]
 table('floor, guard', {

@@ -1,4 +1,4 @@
-import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
+import { hintKeyOf, fallbackIdOf } from '../../../model/repair/hint.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { key } from '../coordinator/coordinator-rig.ts'
 import {
@@ -64,26 +64,26 @@ hints('deliver', {
   'the erase fails → offered again': [[first, diskFills, delivered, diskFrees, page], offered]
 })
 
-const standIn = write({ standIn: target })
-const create = write({ standIn: target, condition: { kind: 'absent' } })
+const asFallback = write({ fallbackFor: target })
+const create = write({ fallbackFor: target, condition: { kind: 'absent' } })
 const deliveredAsStored: Step = rig =>
   send({ kind: 'hint-delivered', target, key, digest: digestOf(rig.store.read(0, hintKey)!) })(rig)
 const claimsOnly = (counter: number) => ({
-  replies: [{ kind: 'minted', context: { vector: [], cloud: [standInIdOf(ownId), counter] } }, { kind: 'stored' }]
+  replies: [{ kind: 'minted', context: { vector: [], cloud: [fallbackIdOf(ownId), counter] } }, { kind: 'stored' }]
 })
-hints('stand in', {
-  'a write → minted, and kept as a hint': [[standIn], { replies: [{ kind: 'minted' }, { kind: 'stored' }], kept: [1] }],
-  'not flushed yet → only minted': [[unflushed(standIn)], { replies: [{ kind: 'minted' }] }],
-  'two writes without a context → siblings': [[standIn, standIn], { kept: [1, 2] }],
+hints('fallback', {
+  'a write → minted, and kept as a hint': [[asFallback], { replies: [{ kind: 'minted' }, { kind: 'stored' }], kept: [1] }],
+  'not flushed yet → only minted': [[unflushed(asFallback)], { replies: [{ kind: 'minted' }] }],
+  'two writes without a context → siblings': [[asFallback, asFallback], { kept: [1, 2] }],
   'an earlier write was delivered → the next does not claim to replace it': [
-    [standIn, deliveredAsStored, standIn],
+    [asFallback, deliveredAsStored, asFallback],
     claimsOnly(2)
   ],
   'an earlier write was lost here → the next does not claim to replace it': [
-    [diskFills, standIn, diskFrees, standIn],
+    [diskFills, asFallback, diskFrees, asFallback],
     claimsOnly(2)
   ],
-  'the thread has lost any other write → the same': [[diskFills, write(), diskFrees, standIn], claimsOnly(2)],
+  'the thread has lost any other write → the same': [[diskFills, write(), diskFrees, asFallback], claimsOnly(2)],
   'a create, and a hint has a value → refused': [[first, create], { ...failed('key_exists'), kept: [1] }],
   "a create, and the host's own record has a value → refused": [
     [replicate(value(1)), create],

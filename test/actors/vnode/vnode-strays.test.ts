@@ -200,7 +200,7 @@ t.test('strays: reads and hints → the token stays valid; a crash of the vnode 
   fits(t, ask(rig, 'failed', forget(next)), { fault: { code: 'unavailable' } })
 })
 
-t.test('I18: eviction begins while a partition is taken over → the intake is lost, including its last page', async t => {
+t.test('I18: eviction begins while a partition is taken over → the takeover is lost, including its last page', async t => {
   const rig = rigWithRecord()
   rig.sendToVnode(take({ pairs: [{ key, siblings: recordBy('h2', 4) }] }))
   rig.sendToVnode(begin)
@@ -223,7 +223,7 @@ t.test(
   }
 )
 
-t.test('I12: the source of a takeover drops its floors between two pages → the intake starts over', async t => {
+t.test('I12: the source of a takeover drops its floors between two pages → the takeover starts over', async t => {
   const rig = rigWithRecord()
   fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), { kind: 'taken' })
   fits(t, ask(rig, 'intake-lost', take({ after: key, floors: [] })), { kind: 'intake-lost' })

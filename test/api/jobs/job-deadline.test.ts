@@ -1,5 +1,5 @@
 import t from 'tap'
-import { JobIntake } from '../../../api/jobs/job-intake.ts'
+import { JobAdmission } from '../../../api/jobs/job-admission.ts'
 import { serveJobRequest } from '../../../api/jobs/job-service.ts'
 import { UnixTimeWarnings } from '../../../model/unix-time.ts'
 import { silentLog } from '../../../runtime/log.ts'
@@ -12,7 +12,14 @@ t.test("I59: the read of a door's job write takes most of its timeout → the co
   let nowMs = 0
   hosts.onRequest = () => void (nowMs = 40_000)
   await serveJobRequest('b', Buffer.from('{"op":"write","key":"k","value":1}'), {
-    ...{ core: hosts.core, table: hosts.table, intake: new JobIntake(), pairBytesMax: 1_000, startedMs: 0, timeoutMs: 60_000 },
+    ...{
+      core: hosts.core,
+      table: hosts.table,
+      admission: new JobAdmission(),
+      pairBytesMax: 1_000,
+      startedMs: 0,
+      timeoutMs: 60_000
+    },
     ...{ unixTimes: new UnixTimeWarnings(), log: silentLog },
     ...{ nowMs: () => nowMs, wallMs: Date.now, random: Math.random, newId: () => 'id', pause: async () => {} }
   })

@@ -38,8 +38,8 @@ export function ofThisBuild(code: string): string {
 
 /** Runs commands of the manual in a shell. If curl is missing, Node stands in for it. */
 export function runInShell(script: string): Promise<string> {
-  const standIn = folderOf('curl') === undefined ? 'node=$0 program=$1; curl() { "$node" "$program" "$@"; }\n' : ''
-  return run('sh', ['-c', standIn + script, process.execPath, fileURLToPath(new URL('./node-curl.js', import.meta.url))])
+  const curlFunction = folderOf('curl') === undefined ? 'node=$0 program=$1; curl() { "$node" "$program" "$@"; }\n' : ''
+  return run('sh', ['-c', curlFunction + script, process.execPath, fileURLToPath(new URL('./node-curl.js', import.meta.url))])
 }
 
 export function run(program: string, args: readonly string[], timeoutMs = exampleMsMax): Promise<string> {

@@ -37,7 +37,7 @@ for (const role of ['leader', 'peer'] as const) {
   const title = `2 hosts of ${withoutWindows} have each missed writes, and the exchange’s ${role} is upgraded → repair --wait brings them to both`
   await t.test(title, { skip: await unlessInHistory(withoutWindows) }, async t => {
     const [data, earlier] = [join(temporaryDirectory(t), 'data'), await buildOf(withoutWindows)]
-    // With two hosts there is neither a stand-in with hints, nor a third replica to repair from.
+    // With two hosts there is neither a fallback with hints, nor a third replica to repair from.
     const cluster = await TargetCluster.start(data, 2, undefined, earlier, '', { CARILLON_PARTITIONS: `${partitions}` })
     t.teardown(() => cluster.stop())
     const leading = (await cluster.hosts[0]!.work()).hosts.find(({ items }) => items.some(({ kind }) => kind === 'exchange'))!

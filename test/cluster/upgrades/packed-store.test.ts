@@ -7,7 +7,7 @@ import t from 'tap'
 import { until } from '../../../bench/targets/waiting.ts'
 import { carillonPath } from '../../../deploy/host-process.ts'
 import { openStore, type Store } from '../../../index.ts'
-import { hasMark } from '../../../storage/directory/table-marks.ts'
+import { hasTableFlag } from '../../../storage/directory/table-flags.ts'
 import { stateFile } from '../../../storage/directory/state-files.ts'
 import { fits, rejectsWith } from '../../patterns.ts'
 import { temporaryDirectory } from '../cluster-rig.ts'
@@ -105,7 +105,7 @@ for (const keys of [{}, { storageKeys: Buffer.alloc(32, 3).toString('base64') }]
         // The values are too small to be deflated, so only a dictionary saves anything.
         t.ok((await store.admin('cluster')).hosts[0]!.data_saved_bytes! > 20 * count, 'they are packed')
       }
-      t.ok(hasMark(options.data, 'packed'))
+      t.ok(hasTableFlag(options.data, 'packed'))
       t.equal(await intactIn(openStore(options)), count)
     }
   )

@@ -16,8 +16,8 @@ import {
   nextModifiedMs,
   shownContext,
   shownRecord,
-  stampIn,
-  shownStampOf
+  serialIn,
+  shownSerialOf
 } from '../../../model/consistent/shown-value.ts'
 import { hasValue, shownVersions } from '../../../model/mergeable/folded.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
@@ -179,7 +179,7 @@ t.test('votes: a replica without a record, rounds up to 4 were purged with one �
 })
 
 t.test(
-  'shown value: written again in a higher round → the same ETag; the next value has a later stamp, whatever the clock',
+  'shown value: written again in a higher round → the same ETag; the next value has a higher serial, whatever the clock',
   async t => {
     const first = valueOf('1', { modifiedMs: 1_700_000_000_000 })
     const record = withValue(emptySiblings, 1, first, true)
@@ -188,7 +188,7 @@ t.test(
     t.equal(digest(record), digest(again))
     t.equal(shownVersions(again, 0)[0]?.contentType, 'application/json')
     const next = { modifiedMs: nextModifiedMs(first, 5) }
-    t.equal(shownStampOf(next), shownStampOf(first) + 1, 'the clock went back')
+    t.equal(shownSerialOf(next), shownSerialOf(first) + 1, 'the clock went back')
     t.equal(nextModifiedMs(first, 1_800_000_000_000.5), 1_800_000_000_000)
   }
 )
@@ -261,8 +261,8 @@ t.test('votes: an intent, or a stored record whose context has no round → the 
 })
 
 t.test("shown value: a client's context → names the value that was read, or none", async t => {
-  t.equal(stampIn(shownContext(valueOf('1', { modifiedMs: 2 }))), 2_048)
-  t.equal(stampIn(shownContext(undefined)), 0)
+  t.equal(serialIn(shownContext(valueOf('1', { modifiedMs: 2 }))), 2_048)
+  t.equal(serialIn(shownContext(undefined)), 0)
   t.ok(neverWritten(5).tombstone)
 })
 

@@ -18,8 +18,8 @@ t.test('lists: plain writes with a second datacenter → they travel in lists, a
 })
 
 for (const roles of [
-  ['stand-in', 'owner'],
-  ['owner', 'stand-in']
+  ['fallback', 'owner'],
+  ['owner', 'fallback']
 ])
   t.test(`notes: a host mints as ${roles.join(', then as ')}, and only the later write arrives → the note stays`, async t => {
     const rig = datacenters({ seed: 32, isRepairing: false })
@@ -35,7 +35,7 @@ for (const roles of [
         context: undefined,
         modifiedMs: 1,
         expiresMs: 0,
-        standIn: role === 'owner' ? undefined : rig.cluster.machine('h2').uid,
+        fallbackFor: role === 'owner' ? undefined : rig.cluster.machine('h2').uid,
         owes: [tag],
         resolver: 'siblings',
         durability: 'flushed',
@@ -47,5 +47,5 @@ for (const roles of [
     t.same(owedOnDisk(rig), [key])
     rig.reconnect()
     t.ok(rig.until(() => owedOnDisk(rig).length === 0, 30_000))
-    t.same(rig.client.values('h5', key), ['owner', 'stand-in'])
+    t.same(rig.client.values('h5', key), ['owner', 'fallback'])
   })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { StoreReply } from '../../../actors/coordinator/coordinator-protocol.ts'
-import { stampIn } from '../../../model/consistent/shown-value.ts'
+import { serialIn } from '../../../model/consistent/shown-value.ts'
 import { hexOf } from '../../../model/hex-word.ts'
 import { keyOfText, lockBucket, partitionOf, positionOf } from '../../../model/key.ts'
 import { LockCrew } from '../../../simulation/clients/lock-crew.ts'
@@ -19,7 +19,7 @@ const hourMs = 3_600_000
 
 const take = (client: SimulatedClient, host = 'h1', ttlSeconds = 5) =>
   client.put(host, key, 'me', undefined, {}, { mode: 'create', ttlSeconds })
-const fenceOf = (reply: StoreReply | undefined): number => (reply?.kind === 'written' ? stampIn(reply.context) : Number.NaN)
+const fenceOf = (reply: StoreReply | undefined): number => (reply?.kind === 'written' ? serialIn(reply.context) : Number.NaN)
 const etagOf = (reply: StoreReply | undefined): string => (reply?.kind === 'written' ? hexOf(reply.digest!) : 'none')
 const run = (cluster: SimulatedCluster, ms: number): void => cluster.simulation.run(cluster.clock.now() + ms)
 const skewAll = (cluster: SimulatedCluster, ms: number): void => hosts.forEach(host => cluster.host(host).skew(ms))

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { withMarks } from '../../../actors/membership/degraded-hosts.ts'
+import { withDegradations } from '../../../actors/membership/degraded-hosts.ts'
 import { NetworkHealth } from '../../../model/membership/network-health.ts'
 import { clusterHealthOf } from '../../../ops/cluster/cluster-health.ts'
 import { Site } from '../../../simulation/operator/site.ts'
@@ -44,9 +44,9 @@ t.test('slow network: two of three hosts have one, and one of them a slow disk â
   const { cluster } = servingCluster({ seed: 1, hosts: 3, threads: 1, partitions: 8 })
   const { view } = await new Site(cluster).describe('h1')
   const causes = ['network_slow', 'network_slow', 'disk_slow'] as const
-  const reports = causes.map((cause, at) => ({ uid: view.hosts[at % 2]!.uid, mark: { cause, isFull: false } }))
+  const reports = causes.map((cause, at) => ({ uid: view.hosts[at % 2]!.uid, degradation: { cause, isFull: false } }))
   t.same(
-    withMarks(view, reports).hosts.map(({ isBypassed }) => isBypassed === true),
+    withDegradations(view, reports).hosts.map(({ isBypassed }) => isBypassed === true),
     [true, false, false]
   )
 })

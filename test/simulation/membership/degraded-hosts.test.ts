@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import t from 'tap'
 import { isServingThread } from '../../../actors/feed/groups/group-relays.ts'
-import { withMarks } from '../../../actors/membership/degraded-hosts.ts'
+import { withDegradations } from '../../../actors/membership/degraded-hosts.ts'
 import { saveMsMax } from '../../../actors/membership/gossip-file.ts'
 import { threadAddressOf } from '../../../bus/bus.ts'
 import { clusterHealthOf } from '../../../ops/cluster/cluster-health.ts'
@@ -22,7 +22,7 @@ async function writeFor(rig: JobRig, ms: number): Promise<void> {
     await rig.during(Promise.allSettled([rig.store.bucket('load').set('k', 1)]))
 }
 
-async function marksOf(rig: JobRig): Promise<string[]> {
+async function degradationsOf(rig: JobRig): Promise<string[]> {
   const { view } = await rig.describe('h1')
   return view.hosts.flatMap(({ name, degraded, isBypassed }) =>
     degraded === undefined ? [] : `${name} ${degraded.cause}${degraded.isFull ? ' full' : ''}${isBypassed ? ' bypassed' : ''}`
@@ -43,7 +43,7 @@ for (const [cause, slowMs] of [
     const locks = await forAll(rig, key => rig.store.lock(key))
     setDisks(rig, slowMs, 'h3')
     await writeFor(rig, 5_000)
-    t.same(await marksOf(rig), [`h3 ${cause} bypassed`])
+    t.same(await degradationsOf(rig), [`h3 ${cause} bypassed`])
     t.ok(isServingThread(threadAddressOf('h3', 'data-0'), (await rig.describe('h1')).view), 'it keeps its groups')
     await forAll(rig, key => orders.set(key, 1, { timeoutMs: 400 }))
     t.same(await rig.during(orders.clear()), { deleted: keys.length })
@@ -53,7 +53,7 @@ for (const [cause, slowMs] of [
     await rig.during(Promise.all(locks.map(({ release }) => release())))
     setDisks(rig, 0, 'h3')
     rig.wait(20_000)
-    t.same(await marksOf(rig), [])
+    t.same(await degradationsOf(rig), [])
   })
 
 t.test('degraded: the memory of a host with a hanging disk fills up → only then do others decide its conditions', async t => {
@@ -67,7 +67,7 @@ t.test('degraded: the memory of a host with a hanging disk fills up → only the
   await writeFor(rig, 5_000)
   t.same(await deciders('a'), ['h1', 'h2', 'h3'])
   for (let at = 0; at < 40; at++, rig.wait(50)) await rig.during(plain.set(`large${at}`, randomBytes(8_000)))
-  t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
+  t.same(await degradationsOf(rig), ['h3 disk_hangs full bypassed'])
   t.same(await deciders('b'), ['h1', 'h2'])
   const detail = 'h3 is degraded: its disk hangs, and writes have piled up in its memory'
   fits(t, (await rig.admin('h1', 'cluster', {})).health.reasons[0], {
@@ -79,7 +79,7 @@ t.test('degraded: the memory of a host with a hanging disk fills up → only the
   })
   setDisks(rig, 0, 'h3')
   rig.wait(20_000)
-  t.same(await marksOf(rig), [])
+  t.same(await degradationsOf(rig), [])
   t.ok((await rig.describe('h1')).view.hosts[2]!.isBack, 'reads include it, since it lacks writes')
 })
 
@@ -87,11 +87,14 @@ t.test('degraded: most disks are slow, or a host knows no marks → they are rep
   const rig = new JobRig(3)
   const { view } = await rig.describe('h1')
   const hosts = view.hosts.map(host => (host.name === 'h2' ? { ...host, version: '0.1.0' } : host))
-  const mark = { cause: 'disk_slow', isFull: false } as const
-  t.same(withMarks({ ...view, hosts }, [{ uid: hosts[2]!.uid, mark }]).hosts[2], { ...hosts[2], degraded: mark })
+  const degradation = { cause: 'disk_slow', isFull: false } as const
+  t.same(withDegradations({ ...view, hosts }, [{ uid: hosts[2]!.uid, degradation }]).hosts[2], {
+    ...hosts[2],
+    degraded: degradation
+  })
   setDisks(rig, 900, 'h2', 'h3')
   await writeFor(rig, 8_000)
-  t.same(await marksOf(rig), ['h2 disk_slow', 'h3 disk_slow'])
+  t.same(await degradationsOf(rig), ['h2 disk_slow', 'h3 disk_slow'])
 })
 
 t.test('degraded: a host with a slow disk is told to leave → it does', async t => {
@@ -99,7 +102,7 @@ t.test('degraded: a host with a slow disk is told to leave → it does', async t
   await rig.setUp({ type: 'consistent' })
   setDisks(rig, 500, 'h4')
   for (let turn = 0; turn < 20; turn++, rig.wait(250)) await forAll(rig, key => rig.store.bucket('load').set(key, turn))
-  t.same(await marksOf(rig), ['h4 disk_slow bypassed'])
+  t.same(await degradationsOf(rig), ['h4 disk_slow bypassed'])
   await rig.admin('h1', 'leave', { host: 'h4' })
   rig.wait(60_000)
   t.same(
@@ -132,11 +135,11 @@ t.test('degraded: a clear bypasses a host → it still gets the deletes, so no k
   await forAll(rig, key => plain.set(key, 1))
   setDisks(rig, 500, 'h3')
   await writeFor(rig, 5_000)
-  t.same(await marksOf(rig), ['h3 disk_slow bypassed'])
+  t.same(await degradationsOf(rig), ['h3 disk_slow bypassed'])
   t.same(await rig.during(plain.clear()), { deleted: keys.length })
   setDisks(rig, 0, 'h3')
   rig.wait(20_000)
-  t.same([await marksOf(rig), await listedIn(rig, 'plain')], [[], 0])
+  t.same([await degradationsOf(rig), await listedIn(rig, 'plain')], [[], 0])
 })
 
 t.test('degraded: one host has refused writes, and another is late → a listing does not rely on the first', async t => {
@@ -145,7 +148,7 @@ t.test('degraded: one host has refused writes, and another is late → a listing
   setDisks(rig, hangs, 'h3')
   await writeFor(rig, 5_000)
   for (let at = 0; at < 40; at++, rig.wait(50)) await rig.during(rig.store.bucket('load').set(`k${at}`, randomBytes(8_000)))
-  t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
+  t.same(await degradationsOf(rig), ['h3 disk_hangs full bypassed'])
   await forAll(rig, key => rig.store.bucket('orders').set(key, 1))
   rig.wait(5_000)
   rig.cluster.network.setLate('h2', 200)
@@ -166,7 +169,7 @@ t.test('degraded: one disk hangs, and the others are slow → the first is bypas
   await writeFor(rig, 10_000)
   setDisks(rig, hangs, 'h3')
   await writeFor(rig, 20_000)
-  t.same(await marksOf(rig), ['h1 disk_slow', 'h2 disk_slow', 'h3 disk_hangs bypassed'])
+  t.same(await degradationsOf(rig), ['h1 disk_slow', 'h2 disk_slow', 'h3 disk_hangs bypassed'])
   t.equal(locks.filter(({ signal }) => signal.aborted).length, 0)
 })
 

@@ -62,7 +62,7 @@ export class MessageRules {
   }
 
   /** An `Interceptor`. */
-  takes(from: ThreadAddress, { to, message }: Envelope, deliver: () => void): boolean {
+  intercept(from: ThreadAddress, { to, message }: Envelope, deliver: () => void): boolean {
     if (this.#active.length === 0) return false
     const sent = { from: hostOf(from), to: hostOf(to.address), kind: kindOf(message), deliver }
     const rule = this.#active.find(each => covers(each, sent))

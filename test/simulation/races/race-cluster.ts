@@ -67,7 +67,7 @@ export class RaceCluster {
     this.#bucket = hasLocks ? lockBucket : 'races'
     cluster.simulation.watch(seen => this.#note(seen))
     cluster.network.intercept((from, envelope, deliver) =>
-      envelope.message.kind === 'want-floor' ? !this.#mayPurge : this.rules.takes(from, envelope, deliver)
+      envelope.message.kind === 'want-floor' ? !this.#mayPurge : this.rules.intercept(from, envelope, deliver)
     )
   }
 

@@ -16,7 +16,7 @@ function etagOf(reply: StoreReply | undefined): string {
 }
 
 t.test(
-  'I5: all owners of a key are down → stand-ins that reach each other create it only once, and the owners receive it',
+  'I5: all owners of a key are down → fallbacks that reach each other create it only once, and the owners receive it',
   async t => {
     const world = new HintsCluster(key, { seed: 11 })
     const { client, owners, others } = world
@@ -34,7 +34,7 @@ t.test(
 )
 
 t.test(
-  'I5: all owners of a key are down → If-Match compares with what the stand-ins have, and the write replaces it',
+  'I5: all owners of a key are down → If-Match compares with what the fallbacks have, and the write replaces it',
   async t => {
     const world = new HintsCluster(key, { seed: 12 })
     const { client, owners, others } = world
@@ -55,7 +55,7 @@ t.test(
   }
 )
 
-t.test('I5, I12: all owners of a key are down → a delete removes only values that the stand-ins have', async t => {
+t.test('I5, I12: all owners of a key are down → a delete removes only values that the fallbacks have', async t => {
   const world = new HintsCluster(key, { seed: 13 })
   const { client, owners, others } = world
   fits(t, client.put(owners[0]!, key, 'before'), { kind: 'written', strength: 'strong' })
@@ -72,7 +72,7 @@ t.test('I5, I12: all owners of a key are down → a delete removes only values t
 })
 
 t.test(
-  'I5: all owners are down four times, and the same stand-ins accept writes each time → no acknowledged value is lost',
+  'I5: all owners are down four times, and the same fallbacks accept writes each time → no acknowledged value is lost',
   async t => {
     const world = new HintsCluster(key, { seed: 14 })
     const { client, owners, others } = world

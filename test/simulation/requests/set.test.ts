@@ -222,7 +222,7 @@ t.test('replies: writes that read first → no stronger than their read, and ref
     fits(t, write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), refused)
     if (bucket === 'sets') fits(t, write(other, key, '{"id":"x","remove":[1]}', { contentType: mutationType }), refused)
     fits(t, write(other, key, '[1]', { mode: 'set' }), { strength: 'sloppy' })
-    fits(t, client.delete(other, key), { strength: 'sloppy' }, 'stand-ins delete what they hold')
+    fits(t, client.delete(other, key), { strength: 'sloppy' }, 'fallbacks delete what they hold')
     cluster.network.heal()
     wait(20_000)
   }

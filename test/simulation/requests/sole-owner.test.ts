@@ -1,7 +1,7 @@
 // test: quick
 import t from 'tap'
 import { heldIn } from '../../../model/consistent/held.ts'
-import { stampIn, timeOfStamp } from '../../../model/consistent/shown-value.ts'
+import { serialIn, timeOfSerial } from '../../../model/consistent/shown-value.ts'
 import { type Key, keyOfText, lockBucket, partitionOf, positionOf } from '../../../model/key.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { ConsistentCrew } from '../../../simulation/clients/consistent-crew.ts'
@@ -27,7 +27,7 @@ function watching(key: Key, options: Partial<SimulationOptions> = {}) {
     stored.length = 0
     const reply = client.put('h1', key, 'me', undefined, {}, { mode: 'create', ttlSeconds: 1 })
     if (reply?.kind !== 'written') throw new Error(`the create failed: ${JSON.stringify(reply)}`)
-    return { stamp: stampIn(reply.context), stored: [...stored] }
+    return { serial: serialIn(reply.context), stored: [...stored] }
   }
   const isPurged = () =>
     cluster
@@ -51,14 +51,14 @@ t.test('sole owner: the clock goes back, with and without a record of the lock �
   const { cluster, create, purge } = watching(lock)
   const beganMs = Math.floor(cluster.host('h1').wallMs)
   const first = create()
-  t.ok(timeOfStamp(first.stamp) >= beganMs, 'not below the clock')
+  t.ok(timeOfSerial(first.serial) >= beganMs, 'not below the clock')
   cluster.host('h1').skew(-10_000)
   cluster.simulation.run(cluster.clock.now() + 1_100)
   const second = create()
   t.ok(purge())
   cluster.host('h1').skew(-3_600_000)
   const third = create()
-  t.ok(first.stamp < second.stamp && second.stamp < third.stamp)
+  t.ok(first.serial < second.serial && second.serial < third.serial)
   t.same([first.stored, second.stored, third.stored], [['value'], ['value'], ['value']])
 })
 
@@ -66,26 +66,26 @@ t.test('sole owner: a lock changes faster than the clock → fences stay with th
   const { cluster, client, create, purge } = watching(lock, { weather: { delayMinMs: 0.1, delayMaxMs: 0.1 } })
   const host = cluster.host('h1')
   const [beganMs, wallMs] = [cluster.clock.now(), host.wallMs]
-  const stamps: number[] = []
-  for (let ifMatch = ''; stamps.length < 1_200; ) {
+  const serials: number[] = []
+  for (let ifMatch = ''; serials.length < 1_200; ) {
     // The simulated disk is too slow for that, so the clock is held back.
     host.skew(beganMs - cluster.clock.now())
     const reply = client.put('h1', lock, 'me', undefined, {}, { mode: ifMatch === '' ? 'create' : 'put', ifMatch, ttlSeconds: 1 })
     if (reply?.kind !== 'written') throw new Error(`the write failed: ${JSON.stringify(reply)}`)
     ifMatch = reply.digest!.toString(16)
-    stamps.push(stampIn(reply.context))
+    serials.push(serialIn(reply.context))
   }
-  const aheadMs = timeOfStamp(stamps.at(-1)!) - wallMs
+  const aheadMs = timeOfSerial(serials.at(-1)!) - wallMs
   const record = cluster
     .machine('h1')
     .disk.pairs(partitionOf(positionOf(lock), partitions))!
     .get(lock)!
-  t.equal(heldIn(decodeSiblings(record)).ballot.round, timeOfStamp(stamps.at(-1)!), 'the next round is above every stamp')
+  t.equal(heldIn(decodeSiblings(record)).ballot.round, timeOfSerial(serials.at(-1)!), 'the next round is above every serial')
   t.ok(aheadMs < 10, `the last fence is ${aheadMs} ms ahead`)
   t.ok(purge())
   host.skew(-3_600_000)
-  stamps.push(create().stamp)
-  t.ok(stamps.every((stamp, at) => at === 0 || stamps[at - 1]! < stamp))
+  serials.push(create().serial)
+  t.ok(serials.every((serial, at) => at === 0 || serials[at - 1]! < serial))
 })
 
 t.test('lock: a second owner, or a second datacenter → the round is announced first', async t => {

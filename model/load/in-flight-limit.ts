@@ -1,6 +1,6 @@
 import { limits } from '../limits.ts'
 
-const { intakePeriodMs, intakeRequestsMin } = limits
+const { inFlightPeriodMs, inFlightRequestsMin } = limits
 /** Requests may take this many times as long as they do with few in flight. */
 const slowdownMax = 1.5
 /** A request that takes this many times as long as the average waits for something other than its turn. */
@@ -27,15 +27,15 @@ export function placesOf(bytes: number): number {
  * This is Little's law: requests in flight = throughput × time in flight. At the end of each period, the limit is set to the
  * measured throughput times the period, so that a request takes about one period:
  *
- *     period = max(intakePeriodMs, slowdownMax × the usual time with few requests in flight)
- *     limit  = max(intakeRequestsMin, answers / elapsed time × period)
+ *     period = max(inFlightPeriodMs, slowdownMax × the usual time with few requests in flight)
+ *     limit  = max(inFlightRequestsMin, answers / elapsed time × period)
  *
  * If the limit is reached and requests take less than a period, each place is used more than once in it, so the limit grows. If
  * they take longer, it shrinks.
  * @see Little, A Proof for the Queuing Formula L = λW (1961); Cardwell et al., BBR (ACM Queue, 2016)
  */
-export class IntakeLimit {
-  limit: number = intakeRequestsMin
+export class InFlightLimit {
+  limit: number = inFlightRequestsMin
   #periodStartMs = 0
   #answers = 0
   #answeredMs = 0
@@ -45,19 +45,19 @@ export class IntakeLimit {
 
   /** Older requests should not count as in flight. Those that wait for a frozen host would otherwise keep all others out. */
   get stuckMs(): number {
-    return Math.max(intakePeriodMs, stuckFactor * this.#usualMs)
+    return Math.max(inFlightPeriodMs, stuckFactor * this.#usualMs)
   }
 
   /**
    * The limit that applies now. If nothing at all is answered, the requests in flight wait for a host that has stopped, and those
    * behind them may not need it. No answer updates the limit then. So after `silentMs` it grows exponentially, by `silentGrowth`
-   * in each `intakePeriodMs`, until a request gets through to a host that answers. That answer ends the growth, and the measured
-   * limit applies again. Silence counts only while a request waits, so an idle door does not raise its limit.
+   * in each `inFlightPeriodMs`, until a request gets through to a host that answers. That answer ends the growth, and the
+   * measured limit applies again. Silence counts only while a request waits, so an idle door does not raise its limit.
    * @param waitingSinceMs when the oldest waiting request arrived
    */
   limitAt(nowMs: number, waitingSinceMs: number): number {
     const overMs = nowMs - Math.max(this.#answeredMs, waitingSinceMs) - silentMs
-    return overMs <= 0 ? this.limit : this.limit * silentGrowth ** (overMs / intakePeriodMs)
+    return overMs <= 0 ? this.limit : this.limit * silentGrowth ** (overMs / inFlightPeriodMs)
   }
 
   /** @param ahead number of requests that were in flight when this one began @param places see `placesOf` */
@@ -66,12 +66,13 @@ export class IntakeLimit {
     this.#answers += places
     this.#answeredMs = nowMs
     this.#usualMs += (tookMs - this.#usualMs) * share
-    if (ahead < intakeRequestsMin && this.limit === intakeRequestsMin) this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * share
+    if (ahead < inFlightRequestsMin && this.limit === inFlightRequestsMin)
+      this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * share
     this.#uncrowdedMs = Math.min(this.#uncrowdedMs, this.#usualMs)
-    const periodMs = Math.max(intakePeriodMs, slowdownMax * this.#uncrowdedMs)
+    const periodMs = Math.max(inFlightPeriodMs, slowdownMax * this.#uncrowdedMs)
     const passedMs = nowMs - this.#periodStartMs
     if (passedMs < periodMs) return
-    this.limit = Math.max(intakeRequestsMin, (this.#answers * periodMs) / passedMs)
+    this.limit = Math.max(inFlightRequestsMin, (this.#answers * periodMs) / passedMs)
     this.#periodStartMs = nowMs
     this.#answers = 0
   }

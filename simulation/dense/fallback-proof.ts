@@ -4,14 +4,14 @@ import { type CausalContext, covers } from '../../model/causal-context.ts'
 import { type Key, keyText } from '../../model/key.ts'
 import { hintKeyOf, isHintKey, keyOfHint } from '../../model/repair/hint.ts'
 import { contextOfBytes, decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { type Dot, epochOf, isSameDot, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
+import { type Dot, epochOf, isSameDot, fallbackEpochs, uidOf } from '../../model/versions/version-vector.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import type { DenseWorld } from './dense-subject.ts'
 import { recordText } from './dense-trace.ts'
 
-/** What one host knows of one key as a stand-in. */
-interface StandIn {
+/** What one host knows of one key as a fallback. */
+interface Fallback {
   readonly minted: Dot[]
   /** The contexts of its hints, by their keys. */
   readonly hints: Map<Key, CausalContext>
@@ -20,33 +20,33 @@ interface StandIn {
 }
 
 /**
- * A stand-in forgets what it has delivered. So its next write may claim an earlier dot of its own only if it still has it, or the
+ * A fallback forgets what it has delivered. So its next write may claim an earlier dot of its own only if it still has it, or the
  * writer had seen it.
  * @see docs/decisions/0010-stand-ins-mint-under-their-own-id.md
  */
-export class StandInProof {
+export class FallbackProof {
   readonly #world: DenseWorld
   /** By host and key. */
-  readonly #standIns = new Map<string, StandIn>()
+  readonly #fallbacks = new Map<string, Fallback>()
 
   constructor(world: DenseWorld) {
     this.#world = world
   }
 
   saw({ to, message }: SeenMessage): void {
-    if (message.kind !== 'write' || (message as Write).standIn === undefined) return
+    if (message.kind !== 'write' || (message as Write).fallbackFor === undefined) return
     const { key, context, renews } = message as Write
-    this.#standInAt(hostOf(to.address), key).given.push(...[context, renews?.context].filter(each => each !== undefined))
+    this.#fallbackAt(hostOf(to.address), key).given.push(...[context, renews?.context].filter(each => each !== undefined))
   }
 
   /** Sees each write of any store, hints included. */
   wrote({ machine, partition, key: hintKey, record }: StoreWrite): void {
     if (!isHintKey(hintKey)) return
     const key = keyOfHint(hintKey)
-    const { minted, hints, given } = this.#standInAt(machine.name, key)
+    const { minted, hints, given } = this.#fallbackAt(machine.name, key)
     if (record === undefined) return void hints.delete(hintKey)
     const { context, versions } = decodeSiblings(record)
-    const isOwn = ({ vnode }: Dot): boolean => uidOf(vnode) === machine.uid && epochOf(vnode) >= standInEpochs
+    const isOwn = ({ vnode }: Dot): boolean => uidOf(vnode) === machine.uid && epochOf(vnode) >= fallbackEpochs
     const fresh = versions.find(version => isOwn(version) && !minted.some(dot => isSameDot(dot, version)))
     // A hint whose erasure has failed is still on the disk.
     const stored = this.#world.cluster.machines.flatMap(
@@ -65,9 +65,9 @@ export class StandInProof {
     hints.set(hintKey, context)
   }
 
-  #standInAt(host: string, key: Key): StandIn {
+  #fallbackAt(host: string, key: Key): Fallback {
     const place = `${host} ${key}`
-    if (!this.#standIns.has(place)) this.#standIns.set(place, { minted: [], hints: new Map(), given: [] })
-    return this.#standIns.get(place)!
+    if (!this.#fallbacks.has(place)) this.#fallbacks.set(place, { minted: [], hints: new Map(), given: [] })
+    return this.#fallbacks.get(place)!
   }
 }

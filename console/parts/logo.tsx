@@ -3,7 +3,7 @@ const bell =
   'M16 8c-3 0-4.4 2.4-4.4 5.4 0 3.2-.8 4.6-2.1 6.1h13c-1.3-1.5-2.1-2.9-2.1-6.1C20.4 10.4 19 8 16 8zm-2 13a2 2 0 0 0 4 0z'
 
 /** A bell within a ring of three hosts. */
-export function Mark() {
+export function Logo() {
   return (
     <svg viewBox="0 0 32 32" aria-hidden="true">
       {arcs.map((d, host) => (
@@ -14,7 +14,7 @@ export function Mark() {
   )
 }
 
-/** The mark as the URL of a tab's icon. @param colour of the ring */
+/** The logo as the URL of a tab's icon. @param colour of the ring */
 export function iconOf(colour: string): string {
   const svg = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><path d="${arcs.join('')}" fill="none" stroke="${colour}" stroke-width="4"/><path d="${bell}" fill="${colour}"/></svg>`
   return `data:image/svg+xml,${encodeURIComponent(svg)}`

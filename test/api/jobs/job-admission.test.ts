@@ -1,22 +1,22 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { StoreError } from '../../../api/requests/errors.ts'
-import { JobIntake, placesMin, probes, waitingMax } from '../../../api/jobs/job-intake.ts'
+import { JobAdmission, placesMin, probes, waitingMax } from '../../../api/jobs/job-admission.ts'
 import { until } from '../../../bench/targets/waiting.ts'
 import { fault } from '../../../model/fault.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 import { refusalOf } from '../memory-hosts.ts'
 import { natsRig } from '../nats/nats-rig.ts'
 
-function intakeRig() {
-  const [clock, intake] = [new VirtualClock(), new JobIntake()]
+function admissionRig() {
+  const [clock, admission] = [new VirtualClock(), new JobAdmission()]
   const pause = (ms: number) => new Promise<void>(resolve => void clock.after(ms, resolve))
   const counts: Record<string, number> = {}
   const count = (name: string): void => void (counts[name] = (counts[name] ?? 0) + 1)
   const send = (requests: number, workMs: number, timeoutMs: number, bytes = 100): void => {
     const ports = { pause, nowMs: () => clock.now(), startedMs: clock.now(), timeoutMs }
     for (let left = requests; left > 0; left--)
-      void intake
+      void admission
         .run(bytes, ports, () => (count('begun'), pause(workMs)))
         .then(
           () => count('done'),
@@ -40,7 +40,7 @@ interface Hosts {
 
 /** Sends writes of four steps with a timeout of 2 s, in waves that are 100 ms apart. */
 async function outcomesOf({ costMs, delayMs, stall = [0, 0] }: Hosts, requests: number, waves = 1) {
-  const [clock, intake, timeoutMs] = [new VirtualClock(), new JobIntake(), 2_000]
+  const [clock, admission, timeoutMs] = [new VirtualClock(), new JobAdmission(), 2_000]
   const pause = (ms: number) => new Promise<void>(resolve => void clock.after(ms, resolve))
   const outcomes = { done: 0, late: 0, refused: 0 }
   let freeMs = 0
@@ -50,7 +50,7 @@ async function outcomesOf({ costMs, delayMs, stall = [0, 0] }: Hosts, requests: 
     return pause(freeMs + delayMs - clock.now())
   }
   const write = (startedMs: number) =>
-    intake.run(100, { pause, nowMs: () => clock.now(), startedMs, timeoutMs }, async checkPace => {
+    admission.run(100, { pause, nowMs: () => clock.now(), startedMs, timeoutMs }, async checkPace => {
       await step().then(checkPace).then(step).then(step)
       const isLate = clock.now() >= startedMs + timeoutMs
       await step()
@@ -73,28 +73,31 @@ for (const [setting, hosts, doneMin, waves] of [
   ['a later stall leaves time for 1,200', { costMs: 0.25, delayMs: 10, stall: [300, 1_100] }, 600, 1],
   ['they arrive over 5 s, and a processor has time for 1,700', { costMs: 1, delayMs: 10 }, 1_500, 50]
 ] as const)
-  t.test(`job intake: 5,000 writes, ${setting} → at least ${doneMin} are done, and few end half-way`, async t => {
+  t.test(`job admission: 5,000 writes, ${setting} → at least ${doneMin} are done, and few end half-way`, async t => {
     const { done, late, refused } = await outcomesOf(hosts, 5_000 / waves, waves)
     t.ok(done >= doneMin, `${done} are done`)
     t.ok(late <= probes + done / 25, `${late} are late`)
     t.equal(done + late + refused, 5_000)
   })
 
-t.test('job intake: a slow read while no other request waits → the write goes on', async t => {
+t.test('job admission: a slow read while no other request waits → the write goes on', async t => {
   t.strictSame(await outcomesOf({ costMs: 1, delayMs: 10, stall: [0, 1_500] }, 5), { done: 5, late: 0, refused: 0 })
 })
 
-t.test('job intake: requests hang → those that wait are refused in time, and one with a longer timeout passes them', async t => {
-  const { send, countsAfter } = intakeRig()
-  send(10 * placesMin, 60_000, 2_000)
-  send(1, 50, 10_000)
-  const counts = { begun: placesMin + probes + 1, done: 1 }
-  t.strictSame(await countsAfter(1_100), counts)
-  t.strictSame(await countsAfter(800), { overloaded: 9 * placesMin - probes, ...counts })
-})
+t.test(
+  'job admission: requests hang → those that wait are refused in time, and one with a longer timeout passes them',
+  async t => {
+    const { send, countsAfter } = admissionRig()
+    send(10 * placesMin, 60_000, 2_000)
+    send(1, 50, 10_000)
+    const counts = { begun: placesMin + probes + 1, done: 1 }
+    t.strictSame(await countsAfter(1_100), counts)
+    t.strictSame(await countsAfter(800), { overloaded: 9 * placesMin - probes, ...counts })
+  }
+)
 
-t.test('job intake: quick requests double the places, slow ones give them back, and so does a pause', async t => {
-  const { send, countsAfter } = intakeRig()
+t.test('job admission: quick requests double the places, slow ones give them back, and so does a pause', async t => {
+  const { send, countsAfter } = admissionRig()
   const runningAfter = (ms: number) => countsAfter(ms).then(({ begun, done }) => begun! - done!)
   send(3 * placesMin, 50, 4_000)
   send(10 * placesMin, 600, 2_400)
@@ -106,8 +109,8 @@ t.test('job intake: quick requests double the places, slow ones give them back, 
   t.equal(await runningAfter(0), placesMin)
 })
 
-t.test('job intake: stuck requests have all places → the next begins after a second', async t => {
-  const { send, countsAfter } = intakeRig()
+t.test('job admission: stuck requests have all places → the next begins after a second', async t => {
+  const { send, countsAfter } = admissionRig()
   send(placesMin, 60_000, 60_000)
   send(1, 50, 5_000)
   t.strictSame(await countsAfter(950), { begun: placesMin })
@@ -119,9 +122,9 @@ for (const [waiting, bytes] of [
   [64, 2 ** 20]
 ] as const)
   t.test(
-    `job intake: ${waiting} requests of ${bytes} bytes wait → further ones are refused at once, until there is room`,
+    `job admission: ${waiting} requests of ${bytes} bytes wait → further ones are refused at once, until there is room`,
     async t => {
-      const { send, countsAfter } = intakeRig()
+      const { send, countsAfter } = admissionRig()
       send(placesMin + waiting + 3, 50, 2_000, bytes)
       t.strictSame(await countsAfter(0), { begun: placesMin, overloaded: 3 })
       await countsAfter(50)

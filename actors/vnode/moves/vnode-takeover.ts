@@ -13,8 +13,8 @@ import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import {
   type Failed,
-  type IntakeMessage,
-  type IntakeReply,
+  type TakeoverMessage,
+  type TakeoverReply,
   type Page,
   type PulledPage,
   type PullMessage,
@@ -24,9 +24,9 @@ import {
 } from '../vnode-protocol.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
 
-type Take = Extract<IntakeMessage, { kind: 'take' }>
-type Taken = Extract<IntakeReply, { kind: 'taken' }>
-type PullStep = Extract<IntakeMessage, { kind: 'pull-again' }>
+type Take = Extract<TakeoverMessage, { kind: 'take' }>
+type Taken = Extract<TakeoverReply, { kind: 'taken' }>
+type PullStep = Extract<TakeoverMessage, { kind: 'pull-again' }>
 
 interface Compared {
   /** `upTo` is the last key to compare; undefined: all that are left. */
@@ -60,7 +60,7 @@ const shortPagePairs = 16
  * here too, for the keys compared so far. After the last page it holds for the whole partition, and is stored.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
-export class VnodeIntake {
+export class VnodeTakeover {
   readonly #partition: number
   readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
@@ -79,7 +79,7 @@ export class VnodeIntake {
     this.#floors = floors
   }
 
-  receive(message: IntakeMessage, context: VnodeContext): void {
+  receive(message: TakeoverMessage, context: VnodeContext): void {
     if (message.kind === 'take') this.#take(message, context)
     else if (message.kind === 'pull-page') this.#pull(message, context)
     else if (message.kind === 'pull-again') this.#ask(message, context)
@@ -141,8 +141,8 @@ export class VnodeIntake {
 
   #take(message: Take, context: VnodeContext): void {
     const { intake, after, sameRoot, replyTo } = message
-    if (after === undefined) this.#floors.beginIntake(intake, message.floors)
-    const current = this.#floors.intake
+    if (after === undefined) this.#floors.beginTakeover(intake, message.floors)
+    const current = this.#floors.takeover
     if (current?.isAt(intake, after ?? systemKeysEnd) !== true) return context.send(replyTo, lost)
     if (!current.areKept(message.floors)) return context.send(replyTo, lost)
     this.#floors.learnPurges(message.floors)
@@ -152,7 +152,7 @@ export class VnodeIntake {
     if (pairs.some(pair => !isAsKnown(pair, own.records))) return context.send(replyTo, changed)
     const settle = (why: Fault | undefined): void => {
       // The partition was given up in the meantime, so records of earlier pages may be forgotten again.
-      if (this.#floors.intake !== current) context.send(replyTo, lost)
+      if (this.#floors.takeover !== current) context.send(replyTo, lost)
       else this.#settled(message, { kind: 'taken', upTo: own.upTo, grownBytes: page.grownBytes }, why, context)
     }
     const writes = new SettledWrites(this.#partition, context, settle)
@@ -199,7 +199,7 @@ export class VnodeIntake {
     context: VnodeContext
   ): void {
     const theirs = decodeSiblings(siblings)
-    const floor = this.#floors.intake?.theirsFor(key)
+    const floor = this.#floors.takeover?.theirsFor(key)
     const own = before === undefined ? undefined : decodeSiblings(before)
     const kept = own === undefined || floor === undefined ? own : keptBeside(own, floor, theirs)
     const ownFloor = this.#floors.vectorFor(key)
@@ -212,7 +212,7 @@ export class VnodeIntake {
 
   /** Compares a record with an owner that does not have the key. */
   #compare(key: Key, before: Uint8Array, page: TakenPage, context: VnodeContext): void {
-    const floor = this.#floors.intake?.theirsFor(key)
+    const floor = this.#floors.takeover?.theirsFor(key)
     if (floor === undefined) return
     const own = decodeSiblings(before)
     const kept = keptBeside(own, floor, undefined)
@@ -233,14 +233,14 @@ export class VnodeIntake {
   #settled({ upTo, replyTo }: Take, taken: Taken, why: Fault | undefined, context: VnodeContext): void {
     if (why !== undefined) return context.send(replyTo, { kind: 'failed', fault: why })
     if (taken.upTo !== undefined || upTo !== undefined) return context.send(replyTo, taken)
-    this.#floors.endIntake(fault => {
+    this.#floors.endTakeover(fault => {
       context.send(replyTo, fault === undefined ? taken : { kind: 'failed', fault })
     }, context)
   }
 }
 
-const lost: IntakeReply = Object.freeze({ kind: 'intake-lost' })
-const changed: IntakeReply = Object.freeze({ kind: 'intake-changed' })
+const lost: TakeoverReply = Object.freeze({ kind: 'intake-lost' })
+const changed: TakeoverReply = Object.freeze({ kind: 'intake-changed' })
 
 /** The owner leaves out records that this vnode already has. Checks that such a record is still here, unchanged. */
 function isAsKnown({ key, digest }: ParcelPair, records: ReadonlyMap<Key, Uint8Array>): boolean {

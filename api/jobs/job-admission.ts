@@ -5,10 +5,10 @@ import type { RecordPorts } from './job-records.ts'
 
 /**
  * Bounds on the requests that a door works on. Higher: more of them share each message, flush and turn on a processor, but more
- * time out if the host stalls. The upper one leaves other requests room in a NATS door's intake.
+ * time out if the host stalls. The upper one leaves other requests places within a NATS door's in-flight limit.
  */
 export const placesMin = 32
-const placesMax = limits.intakeRequestsMin - 32
+const placesMax = limits.inFlightRequestsMin - 32
 /** A request that takes less than this share of its timeout adds a place, if others wait. A slower one removes a place. */
 const quickShare = 1 / 4
 /** A waiting request is refused when it has only this share of its timeout left. */
@@ -30,7 +30,7 @@ const waitingBytesMax = 64 * 1024 * 1024
 const stuckMs = 1_000
 const checkMs = 50
 
-export interface IntakePorts extends Pick<RecordPorts, 'nowMs' | 'pause' | 'timeoutMs'> {
+export interface AdmissionPorts extends Pick<RecordPorts, 'nowMs' | 'pause' | 'timeoutMs'> {
   /** When the request arrived, by `nowMs`. */
   readonly startedMs: number
 }
@@ -50,7 +50,7 @@ interface Entry {
  * Admits the requests for jobs at one door. A write takes four steps, so too many at once would all run out of time half-way.
  * The others wait while they could still finish in time, and are then refused before anything is written for them.
  */
-export class JobIntake {
+export class JobAdmission {
   readonly #running = new Set<Entry>()
   /** The oldest first. */
   readonly #waiting = new Set<Entry>()
@@ -66,7 +66,7 @@ export class JobIntake {
    * @param work calls `checkPace` between its read and its first write
    * @throws {Overloaded} nothing was written
    */
-  async run<T>(bytes: number, ports: IntakePorts, work: (checkPace: () => void) => Promise<T>): Promise<T> {
+  async run<T>(bytes: number, ports: AdmissionPorts, work: (checkPace: () => void) => Promise<T>): Promise<T> {
     if (this.#waiting.size >= waitingMax || this.#waitingBytes >= waitingBytesMax) throw tooManyJobRequests
     // Each burst starts with few places, since its arrival alone slows the host.
     if (this.#running.size + this.#waiting.size === 0) this.#places = placesMin
@@ -114,7 +114,7 @@ export class JobIntake {
     else if (this.#waiting.size > 0) this.#places = Math.min(placesMax, this.#places + 1)
   }
 
-  async #keepChecking(ports: IntakePorts): Promise<void> {
+  async #keepChecking(ports: AdmissionPorts): Promise<void> {
     this.#isChecking = true
     while (this.#waiting.size > 0) {
       await ports.pause(checkMs)
