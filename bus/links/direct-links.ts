@@ -1,6 +1,7 @@
 import { hostOf, type ThreadAddress } from '../bus.ts'
 import { isRefusal } from '../nats/nats-connect.ts'
 import { NatsLink } from '../nats/nats-link.ts'
+import { assert } from '../../model/assertion.ts'
 import { backoffMs } from '../../model/backoff.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { clearInterval, performance, setInterval } from '../real-time.ts'
@@ -59,7 +60,7 @@ const slotsMax = 4096
 /** State of the connection to one thread. */
 export interface DirectSlot {
   readonly thread: ThreadAddress
-  /** Undefined: use the nats-servers. */
+  /** Undefined: use the nats-servers. It is undefined while `isOpening` is set, so a thread has at most one link. */
   link: NatsLink | undefined
   batches: number
   usedAtMs: number
@@ -113,6 +114,7 @@ export class DirectLinks {
   readonly #slots = new Map<ThreadAddress, DirectSlot>()
   /** Unused connections to silent threads that are still closing. */
   readonly #retiring = new Set<NatsLink>()
+  /** Number of slots that have a link or are opening one, until `close`. Each is released exactly once. */
   #open = 0
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
@@ -203,9 +205,10 @@ export class DirectLinks {
   async #openTo(slot: DirectSlot, nowMs: number): Promise<void> {
     let isRefused = false
     const link = await this.#connect(slot).catch((error: unknown) => void (isRefused = isRefusal(error)))
+    assert(slot.isOpening && slot.link === undefined, 'a thread has at most one direct link, open or opening')
     slot.isOpening = false
     if (link === undefined || this.#isClosed || this.#slots.get(slot.thread) !== slot) {
-      this.#open--
+      this.#release()
       slot.refusals = isRefused ? slot.refusals + 1 : 0
       const pauseMs = backoffMs(slot.failures, retryMsMin, retryMsMax)
       slot.retryAtMs = nowMs + (slot.refusals < failuresMin ? pauseMs : refusedRetryMs)
@@ -267,8 +270,13 @@ export class DirectLinks {
   }
 
   #lost(slot: DirectSlot): void {
-    this.#open--
+    this.#release()
     slot.retryAtMs = slot.usedAtMs + retryMsMin
+  }
+
+  #release(): void {
+    assert(this.#open > 0, 'a direct link is released only once')
+    this.#open--
   }
 
   #closeIdle(): void {
@@ -290,7 +298,7 @@ export class DirectLinks {
     slot.batches = 0
     if (link === undefined) return
     slot.link = undefined
-    this.#open--
+    this.#release()
     void this.#retire(link)
   }
 }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import type { Writer } from '../codec.ts'
 import { type ConnectedClient, connectedClient, inboxOf } from './connected-client.ts'
@@ -46,7 +47,10 @@ export class EndpointConnection implements LinkCommands {
   static readonly tickMs = 500
   readonly #options: EndpointConnectionOptions
   readonly #parser = new LinkParser(this)
-  /** Subscriptions of this connection, by the ids that the other end chose. */
+  /**
+   * Subscriptions of this connection, by the ids that the other end chose. Each is also in the endpoint's table or in its watch.
+   * Empty once the connection has ended.
+   */
   readonly #subscriptions = new Map<string, Subscription<EndpointConnection>>()
   /** The other end's subscription for undelivered messages: the prefix of its subject, and its id. */
   #undelivered = { prefix: '', id: '' }
@@ -63,6 +67,7 @@ export class EndpointConnection implements LinkCommands {
   #asksForResponders = false
   /** Callbacks that wait for the answer to a PING. */
   readonly #asking: (() => void)[] = []
+  /** Once it is set, no further command is parsed, not even from the current chunk, and all output is dropped. */
   #hasEnded = false
   /** Name that the other end gave in CONNECT; '' if it gave none. */
   #name = ''
@@ -175,6 +180,7 @@ export class EndpointConnection implements LinkCommands {
   }
 
   subscribe(subject: string, _queue: string | undefined, id: string): void {
+    assert(!this.#hasEnded, 'a connection that has ended adds no subscription')
     const isNamed = /^\w{1,20}$/.test(id)
     if (subject.endsWith(undeliveredEnd) && isNamed) {
       this.#undelivered = { prefix: subject.slice(0, -1), id }

@@ -1,6 +1,7 @@
 import { timingSafeEqual } from 'node:crypto'
 import { createServer, type Server, type Socket } from 'node:net'
 import { createSecureContext, TLSSocket } from 'node:tls'
+import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import type { Writer } from '../codec.ts'
 import type { ConnectedClient } from './connected-client.ts'
@@ -46,9 +47,11 @@ export class Endpoint {
   readonly #server: Server
   readonly #accounts: EndpointAccount[] = []
   #userAccount: (user: string, password: string) => EndpointAccount | undefined = () => undefined
+  /** The connections that have not ended. */
   readonly #connections = new Set<EndpointConnection>()
-  /** Connections that have not authenticated yet, oldest first. */
+  /** Those of `#connections` that have not authenticated yet, oldest first. */
   readonly #newcomers = new Set<EndpointConnection>()
+  /** Each belongs to one of `#connections`, which removes its own as it ends. */
   readonly #subscriptions = new SubscriptionTable<EndpointConnection>()
   /** Covers all direct links of the thread, including those that it opened itself. */
   readonly watch = new LinkWatch()
@@ -179,6 +182,7 @@ export class Endpoint {
       const [oldest] = this.#newcomers
       if (oldest === undefined) return void socket.destroy()
       oldest.giveWay()
+      assert(!this.#connections.has(oldest), 'a connection that gives way frees its place at once')
     }
     const connection = new EndpointConnection({
       socket,
@@ -192,6 +196,7 @@ export class Endpoint {
       ended: error => {
         this.#connections.delete(connection)
         this.#newcomers.delete(connection)
+        assert(this.#connections.size > 0 || this.#subscriptions.size === 0, 'no subscription outlasts its connection')
         this.#remember(connection)
         if (error !== undefined) onError(error)
       }

@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import { Writer } from '../encoding/writer.ts'
 
@@ -69,7 +70,7 @@ abstract class StreamParser {
   readonly #lineBytesMax: number
   /** The start of a line that is not complete yet. */
   #line: Writer | undefined
-  /** A message that is not complete yet. */
+  /** A message that is not complete yet. It takes all input until then, so it is never set together with `#line`. */
   #body: Body | undefined
   #isStopped = false
 
@@ -140,6 +141,7 @@ abstract class StreamParser {
       return end + endBytes
     }
     const body = { id, subject, reply, headerBytes, bytes: Buffer.allocUnsafeSlow(size + endBytes), filled: 0 }
+    assert(this.#body === undefined && this.#line === undefined, 'at most one line or message is incomplete')
     this.#body = body
     return next + this.#fill(body, chunk.subarray(next))
   }

@@ -15,6 +15,7 @@ export interface Subscription<Listener> {
 
 /** Subscriptions of all connections, by subject. Subjects may have wildcards from the third token on. */
 export class SubscriptionTable<Listener> {
+  /** No list in either map is empty, so subjects that clients have given up take no memory. */
   readonly #exact = new Map<string, Subscription<Listener>[]>()
   /** Subscriptions with wildcards, by the tokens before them. */
   readonly #wild = new Map<string, Subscription<Listener>[]>()
@@ -32,6 +33,7 @@ export class SubscriptionTable<Listener> {
     this.#size++
   }
 
+  /** Idempotent, since a connection can end while a message is delivered to its subscriptions. */
   remove(subscription: Subscription<Listener>): void {
     const [map, key] = this.#placeOf(subscription.subject)
     const list = map.get(key)

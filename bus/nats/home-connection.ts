@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
 import { reconnectPauseMs, reconnectStepMs } from './reconnect-pause.ts'
@@ -38,10 +39,11 @@ export interface HomeOptions extends NatsLogin, Pick<NatsLinkOptions, 'tls' | 'n
  */
 export class HomeConnection {
   readonly #options: HomeOptions
-  /** Set by `connect` before the object is used. */
+  /** Set by `connect` before the object is used. Afterwards, only the move that is in progress replaces it. */
   #link!: NatsLink
-  /** Replaced connections that are still closing. */
+  /** Replaced connections that are still closing. `#link` is never among them. */
   readonly #replaced = new Set<NatsLink>()
+  /** Whether another server is being sought. There is one move at a time, so that no two replace the same link. */
   #isMoving = false
   #isClosed = false
   /** Reconnects of earlier connections, plus switches away from a server that was silent or gone. */
@@ -115,7 +117,7 @@ export class HomeConnection {
     const next = await open()
     if (next !== undefined && this.#isClosed) await next.close(0).catch(() => {})
     else if (next !== undefined) {
-      this.#use(next)
+      this.#use(before, next)
       await this.#retire(before)
     }
     this.#isMoving = false
@@ -159,8 +161,9 @@ export class HomeConnection {
     return link
   }
 
-  #use(next: NatsLink): void {
-    this.#reconnects += this.#link.reconnects
+  #use(left: NatsLink, next: NatsLink): void {
+    assert(this.#isMoving && left === this.#link, 'a move replaces the link that it began with')
+    this.#reconnects += left.reconnects
     this.#link = next
   }
 
@@ -191,7 +194,7 @@ export class HomeConnection {
     const { onStatus } = this.#options
     // Requests sent to a silent server may be carried out, but their answers are lost.
     if (left.connected) onStatus({ type: 'disconnected', detail: `${left.address} accepts connections but does not answer` })
-    this.#use(next)
+    this.#use(left, next)
     this.#reconnects += 1
     onStatus({ type: 'reconnected', detail: next.address })
     // The server may only be slow, and still send something.
@@ -199,6 +202,7 @@ export class HomeConnection {
   }
 
   async #retire(link: NatsLink): Promise<void> {
+    assert(link !== this.#link, 'only a link that was replaced is retired')
     this.#replaced.add(link)
     await lingering()
     await link.retire()

@@ -9,6 +9,7 @@ import { reconnectPauseMs } from './reconnect-pause.ts'
 import { greetingServers, nameInGreeting, serversBeside } from './server-search.ts'
 import { ServerSession, type Wanted } from './server-session.ts'
 import { lingering, propagation } from './server-waits.ts'
+import { assert, BrokenInvariant } from '../../model/assertion.ts'
 import { patience } from '../../model/patience.ts'
 
 /** Silence is counted in ticks, so that a thread that was busy or suspended itself does not blame the server. */
@@ -54,15 +55,16 @@ export class HostConnection {
   readonly #options: HostConnectionOptions
   readonly #events = new EventEmitter<{ status: [Status]; closed: [] }>().setMaxListeners(0)
   readonly #closed = once(this.#events, 'closed').then(() => {})
+  /** Each is subscribed once at the current session, unless that is closed or draining. */
   readonly #wanted = new Set<Wanted>()
-  /** The current session unless it is lost, and those that are being left in order. */
+  /** The current session, and those that are being left in order. Empty after the current one is lost, and after `close`. */
   readonly #sessions = new Set<ServerSession>()
   readonly #ticker = setInterval(() => this.#tick(), tickMs).unref()
-  /** The session that publishes. After a loss, it stays here until there is another. */
+  /** The session that publishes. After a loss, it stays here until there is another. Only `#search` replaces it. */
   #current: ServerSession
-  /** Queue group of the subscriptions that name none. */
+  /** Queue group of the subscriptions that name none. All of `#sessions` share it, or messages would arrive twice. */
   #group: string
-  /** Undefined unless another server is being sought. */
+  /** Undefined unless another server is being sought. There is one search at a time. */
   #search: { sinceMs: number; endPause?: () => void; failure?: Error } | undefined
   #isClosed = false
 
@@ -189,6 +191,7 @@ export class HostConnection {
         if (await this.#isWorthTrying(search.failure, performance.now() - search.sinceMs))
           await this.#consider(await openSession(this.#options, this.getServer(), false))
       } catch (thrown) {
+        if (thrown instanceof BrokenInvariant) throw thrown
         const error = thrown as Error
         // The loss was reported already. A refused login or certificate is news.
         const isNews = !isOutage(error) && error.message !== search.failure?.message
@@ -215,11 +218,13 @@ export class HostConnection {
     const left = this.#current
     const isOther = next.nc.info?.server_id !== left.nc.info?.server_id
     if (this.#need() === 'leaving' && isOther && (await left.reaches(next)) && this.#need() === 'leaving') {
+      assert(left === this.#current, 'only one search at a time replaces the session')
       this.#use(next)
       return void this.#retire(left)
     }
     if (this.#need() === 'silent' && isOther) this.#lose(left)
     if (this.#need() !== 'lost') return await next.nc.close()
+    assert(this.#sessions.size === 0, 'the queue group changes only while no session uses it')
     // The other servers may still count on the old group's member at a frozen server, and would send it half of the messages.
     this.#group = this.#newGroup()
     this.#use(next)
@@ -231,6 +236,7 @@ export class HostConnection {
   }
 
   #use(session: ServerSession): void {
+    assert(!this.#isClosed, 'a closed connection begins no session')
     this.#current = session
     this.#sessions.add(session)
     for (const wanted of this.#wanted) session.subscribe(wanted, this.#group)

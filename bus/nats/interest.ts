@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net'
+import { assert } from '../../model/assertion.ts'
 import type { Credentials } from '../server/nats-config.ts'
 import { covers, meets } from '../subjects/subject-pattern.ts'
 
@@ -30,8 +31,10 @@ export class Interest {
   readonly #named = new Set<string>()
   /** Tokens of the other relevant subjects, by subject and queue group as the server named them. */
   readonly #patterns = new Map<string, readonly string[]>()
+  /** The next one is opened only after this one has closed, so all subjects above come from one connection. */
   #socket: Socket | undefined
   #timer: NodeJS.Timeout | undefined
+  /** Whether the server has sent all existing subscriptions on this connection. */
   #isKnown = false
   #isClosed = false
   #rest = ''
@@ -74,6 +77,7 @@ export class Interest {
   }
 
   #open(): void {
+    assert(this.#socket?.destroyed !== false, 'there is one leaf connection at a time')
     const { port, user, password } = this.#leaf
     const name = this.#name
     const socket = connect({ port, host: '127.0.0.1', noDelay: true, timeout: silentMsMax })

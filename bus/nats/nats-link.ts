@@ -1,4 +1,5 @@
 import type { Msg, MsgCallback, NatsConnection } from 'nats'
+import { assert } from '../../model/assertion.ts'
 import { BorrowedConnection, type ClientConnection } from './borrowed-connection.ts'
 import type { Writer } from '../codec.ts'
 import { HostConnection, type HostSubscription, type ServerOwner } from './host-connection.ts'
@@ -62,7 +63,9 @@ export class NatsLink {
   /** When the connection was lost; undefined while it is not. */
   #lostMs: number | undefined
   #closing: Promise<void> | undefined
+  /** Bytes sent since the server was last asked how far it has read. */
   #window = 0
+  /** `#window`, plus the earlier windows that the server has not confirmed yet. A reconnect resets both. */
   #unread = 0
   /** Number of reconnects. Answers to pings from an earlier connection are ignored. */
   #reconnects = 0
@@ -214,6 +217,7 @@ export class NatsLink {
     // If the connection was lost, these bytes no longer wait either.
     const settled = (): void => {
       if (connection === this.#reconnects) this.#unread -= asked
+      assert(this.#unread >= this.#window, 'the server confirms each window once, and only on its own connection')
     }
     this.#nc.flush().then(settled, settled)
   }

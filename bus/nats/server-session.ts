@@ -1,4 +1,5 @@
 import { createInbox, errors, type NatsConnection, type Subscription, type SubscriptionOptions } from 'nats'
+import { assert } from '../../model/assertion.ts'
 import { propagation } from './server-waits.ts'
 import { LifeSigns } from './silence-watch.ts'
 
@@ -13,6 +14,7 @@ const routeMsMax = 2_000
 export class ServerSession {
   readonly nc: NatsConnection
   readonly #signs: LifeSigns
+  /** One for each wanted subscription. A second would deliver messages twice, and could not be ended. */
   readonly #subscriptions = new Map<Wanted, Subscription>()
   /** Ends the waits for a pong, which the library leaves pending when a connection closes. */
   readonly #waits = new Set<(error: Error) => void>()
@@ -45,6 +47,7 @@ export class ServerSession {
 
   /** @param group queue group of a subscription that names none */
   subscribe(wanted: Wanted, group: string): void {
+    assert(!this.#subscriptions.has(wanted), 'a session has each subscription once')
     const { subject, queue = group, ...options } = wanted
     if (this.isOpen) this.#subscriptions.set(wanted, this.nc.subscribe(subject, queue === '' ? options : { queue, ...options }))
   }
