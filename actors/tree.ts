@@ -64,7 +64,7 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
         mailboxMax: limits.coordinatorMailboxMax,
         repliesMax: limits.coordinatorRepliesMax,
         shutdownMs: 1_000,
-        suspension: { effect: 'other hosts wait for the replicas of its thread until others stand in for them' }
+        suspension: { effect: 'other hosts wait for the replicas of its thread until fallbacks take over' }
       },
       // The coordinator must not run without it: watchers would not notice that they miss those writes.
       ...(publisher === undefined ? [] : [publisher]),
@@ -137,7 +137,7 @@ export function systemTree(behaviours: WorkBehaviours = workBehaviours, more: re
         type: 'actor',
         name: 'gossip-agent',
         behaviour: gossipAgent,
-        suspension: { effect: 'the other hosts would take this one for down', isRefused: true }
+        suspension: { effect: 'the other hosts would consider this host down', isRefused: true }
       },
       patientSupervisor('services', 'one-for-one', [
         { type: 'actor', name: 'transfer-agent', behaviour: transferAgent },
@@ -179,6 +179,6 @@ function vnodeSpec(partition: number): ActorSpec {
     mailboxMax: 16_384,
     // A disk that hangs must not hold up the shutdown of hundreds of vnodes.
     shutdownMs: 1_000,
-    suspension: { effect: `writes to partition ${partition} wait for this host until others stand in for it` }
+    suspension: { effect: `writes to partition ${partition} wait for this host until fallbacks take over` }
   }
 }

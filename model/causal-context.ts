@@ -184,13 +184,13 @@ export function readContext(cursor: Cursor): CausalContext {
   if (cloud.length === 0) return vector.length === 0 ? emptyContext : { vector, cloud: none }
   for (let at = 0; at < cloud.length; at += 2) {
     if (vectors.covers(vector, cloud[at]!, cloud[at + 1]!))
-      throw new MalformedBytes('the cloud contains a dot that the vector covers', start)
+      throw new MalformedBytes('it lists a version separately that its vector already covers', start)
   }
   return { vector, cloud }
 }
 
 function refused(why: string): Fault {
-  return fault('bad_request', `context ${why}: send the token of a read or write back unchanged, or none for a blind write`)
+  return fault('bad_request', `context ${why}: send back the context of a read or write unchanged, or omit it for a blind write`)
 }
 
 /** @param cloud dots in the form of a context's cloud */

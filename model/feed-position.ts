@@ -148,5 +148,8 @@ function bucketHashOf(place: string): number {
 }
 
 function refused(why: string): Fault {
-  return fault('bad_request', `the position ${why}: send the last position that you got for this bucket, or none to start now`)
+  return fault(
+    'bad_request',
+    `the position ${why}: send the last position that you got for this bucket, or omit it to start from now`
+  )
 }

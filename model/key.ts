@@ -45,9 +45,15 @@ export function isReservedBucket(bucket: string): boolean {
 /** As `bucketFault`, for operations that would change locks or pointers behind their users' backs. */
 export function ordinaryBucketFault(bucket: string): Fault | undefined {
   if (isPointerBucket(bucket))
-    return fault('bad_request', `the bucket ${bucket} is reserved for the times of jobs: name the bucket that has the jobs`)
+    return fault(
+      'bad_request',
+      `the bucket ${bucket} is reserved for the schedule of jobs: specify the bucket that holds the jobs`
+    )
   if (bucket !== lockBucket) return bucketFault(bucket)
-  return fault('bad_request', `the bucket ${lockBucket} is reserved for locks, which expire by themselves: name another bucket`)
+  return fault(
+    'bad_request',
+    `the bucket ${lockBucket} is reserved for locks, which expire automatically: specify another bucket`
+  )
 }
 
 export function bucketFault(bucket: string): Fault | undefined {

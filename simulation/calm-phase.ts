@@ -37,7 +37,7 @@ export function playCalmPhase({ scenario, cluster, hosts, history, check }: Calm
   const untilMs = clock.now() + calmMs
   const onAnswer = (key: Key, tookMs: number): void => {
     if (tookMs <= answerMsMax) return
-    const text = `a request for ${keyText(key)} was answered after ${Math.round(tookMs)} ms, and no host or link was disturbed`
+    const text = `a request for ${keyText(key)} was answered after ${Math.round(tookMs)} ms, although no host or link had a fault`
     check.report('no key disturbs another', key, text)
   }
   for (const name of names) {

@@ -391,8 +391,8 @@ class Run {
     if (course === undefined || this.#cluster.simulation.runUntil(() => course.isOver, this.#scenario.healMsMax, pollMs))
       return true
     const { grownMs } = course.outcome
-    const what = grownMs === undefined ? 'two hosts do not join' : 'two hosts do not leave'
-    this.#check.report('I16', undefined, `${what}, ${this.#scenario.healMsMax / 1000} s after all was healed`)
+    const what = grownMs === undefined ? 'the new hosts have not joined' : 'the hosts have not left'
+    this.#check.report('I16', undefined, `${what} ${this.#scenario.healMsMax / 1000} s after all faults were healed`)
     return false
   }
 

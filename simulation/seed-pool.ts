@@ -30,7 +30,7 @@ export async function runSeeds({ scenarios, threads, signal, onOutcome }: SeedPo
       stop: signal,
       take: (result, { seed }) => {
         if (!result.ok)
-          throw new Error(`the simulation of seed ${seed} broke off: ${result.error.message}`, { cause: result.error })
+          throw new Error(`the simulation of seed ${seed} was aborted: ${result.error.message}`, { cause: result.error })
         onOutcome(result.value)
       }
     })

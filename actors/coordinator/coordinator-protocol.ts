@@ -249,7 +249,7 @@ export interface Written {
 
 /** The refusal of a count before `wireOfCounts`. Doors check that too, since an earlier host would give a misleading reason. */
 export const countsTooNew = Object.freeze(
-  fault('bad_request', 'some hosts run a release that has no increment of plain numbers: upgrade all hosts first', {
+  fault('bad_request', 'some hosts run a release that cannot increment plain numbers: upgrade all hosts first', {
     outcome: 'refused'
   })
 )

@@ -251,12 +251,12 @@ export function quorumFault(
   const future = set.replicas.filter(({ isPresent }) => !isPresent).map(({ host }) => host.name)
   const down = set.replicas.find(({ host }) => host.state === 'down' && !host.isReplaced && !host.isRemoving)?.host.name
   const detail =
-    `the ${what} needs ${needed} of ${set.present} replicas, ${answered} answered` +
+    `the ${what} needs ${needed} of ${set.present} replicas, but ${answered} answered` +
     (future.length === 0 ? '' : `; it also needs a quorum of the future owners, among them ${future.join(', ')}`) +
     (set.groups.some(({ smaller }) => smaller !== undefined)
       ? "; while the bucket's n changes, it needs a quorum for each n"
       : '') +
-    (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
+    (away.length === 0 ? '' : `; unreachable: ${away.join(', ')}`) +
     '. Use a lower quorum, or try again when the hosts are back' +
     (down === undefined ? '' : `. If ${down} is gone for good, run carillon remove ${down}`)
   return fault('quorum_unavailable', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })

@@ -106,22 +106,25 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         get: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'get' }),
         put: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'put' }),
         deleted: metrics.counter('deletes_total', 'Deletes, which request_seconds counts as puts'),
-        expiredDropped: metrics.counter('expired_dropped_total', 'Expired values that writes dropped from full keys'),
+        expiredDropped: metrics.counter(
+          'expired_dropped_total',
+          'Expired values that writes dropped from keys that had reached their limit'
+        ),
         unixTtls: metrics.counter('writes_unix_ttl_total', 'Writes whose ttl looks like a Unix time, and so lasts for decades'),
-        setsRepeated: metrics.counter('sets_repeated_total', 'Sets that read a quorum and were written again'),
+        setsRepeated: metrics.counter('sets_repeated_total', 'Sets that had to read from a quorum and were then written again'),
         buckets: new BucketRequests(metrics),
         peeked: metrics.counter('peeks_total', 'Replicas that clients read directly'),
         directGets: metrics.counter('gets_direct_total', 'Gets that clients made without a coordinator, by asking the owners'),
         forwarded: metrics.counter('requests_forwarded_total', 'Requests passed on to the coordinator of another thread or host'),
         repaired: metrics.counter('read_repairs_total', 'Replicas that a read found stale and repaired'),
-        hedged: metrics.counter('reads_hedged_total', 'Replicas asked because others were slow'),
+        hedged: metrics.counter('reads_hedged_total', 'Extra read requests sent to replicas because other replicas were slow'),
         coalesced: metrics.counter('reads_coalesced_total', 'Gets of hot keys that were answered by a shared read'),
-        lists: metrics.counter('request_lists_total', 'Lists in which requests went to the replicas together'),
+        lists: metrics.counter('request_lists_total', 'Batches in which requests were sent to the replicas together'),
         refused: countersByCode(metrics, 'requests_refused_total', 'Requests that were refused, by code'),
         probeRefused: countersByCode(
           metrics,
           'probes_refused_total',
-          'Of the refused requests, those that hosts sent to test whether requests are answered'
+          'Refused requests that hosts had sent themselves, to test whether requests are answered'
         )
       }
     }
@@ -406,7 +409,9 @@ function observe(state: CoordinatorState, context: CoordinatorContext): void {
   const { metrics } = context
   metrics.observe('requests_in_flight', 'Requests in flight at coordinators', () => state.inFlight)
   metrics.observe('request_bytes_in_flight', 'Bytes of values in writes in flight at coordinators', () => state.bytes)
-  metrics.observe('locks_held', 'Held locks that this host decides', () => state.decisions.leases.heldAt(context.now()))
+  metrics.observe('locks_held', 'Locks that are currently held, among those that this host coordinates', () =>
+    state.decisions.leases.heldAt(context.now())
+  )
   metrics.observe('hot_keys', 'Keys that are read very often', () => state.hotReads.keys)
   metrics.observe(
     'request_wait_seconds',

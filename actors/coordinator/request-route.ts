@@ -119,7 +119,7 @@ function misuseOf({ mode, context, isContextImplied, ttlSeconds, value }: PutReq
   const hasContext = context !== undefined && isContextImplied !== true
   if (mode === 'set' && hasContext) return 'a set replaces all values, so it takes no context: remove the context, or use a put'
   if (mode !== 'touch') return undefined
-  if (ttlSeconds <= 0) return 'a touch needs a ttl: give the seconds to live from now, or 0 if the value should never expire'
+  if (ttlSeconds <= 0) return 'a touch needs a ttl: specify the time to live in seconds, or 0 if the value should never expire'
   return hasContext || value.length > 0 ? 'a touch changes only the expiry: send neither a value nor a context' : undefined
 }
 

@@ -206,7 +206,7 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
   },
 
   stop(state, _reason, context) {
-    const why = fault('unavailable', 'this host is stopping: continue at another one')
+    const why = fault('unavailable', 'this host is stopping: continue on another host')
     for (const feed of state.feeds) refuse(feed.pull?.replyTo, why, context)
     for (const group of state.groups.values()) group.end(why)
     for (const { replyTo } of state.early) refuse(replyTo, why, context)
@@ -245,10 +245,13 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     'feed_group_failures_total',
     'Times that the position of a group could not be read or stored'
   )
-  const attempts = context.metrics.counter('feed_group_attempts_failed_total', 'Attempts of groups at a change that have failed')
+  const attempts = context.metrics.counter(
+    'feed_group_attempts_failed_total',
+    'Failed attempts of consumer groups to handle a change'
+  )
   const denials = context.metrics.counter(
     'feed_group_moves_denied_total',
-    'Times that a group ignored the since of a user who may not move it'
+    'Times that a group ignored the since option, because the user may not move the group'
   )
   let warnedMs = Number.NEGATIVE_INFINITY
   const failedMs = new Map<FaultCode, number>()

@@ -43,7 +43,7 @@ export interface FeedStart {
 /** No thread finds its mark in this position, so a feed that resumes there begins with a gap. */
 export const unknownPosition: FeedPosition = Object.freeze({ marks: [], snapshot: undefined })
 
-const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without one')
+const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without a position')
 
 /** @param since as in `PullChanges` */
 export function startOf(
@@ -90,7 +90,7 @@ const graceMs = 1_000
 /** Pause before a thread that did not answer is asked again. */
 const retryMs = 250
 const firstPlace: SnapshotPlace = Object.freeze({ partition: 0, after: undefined })
-const gapText = 'the changes since that position are not known any more'
+const gapText = 'the changes since that position are no longer available'
 
 /**
  * One consumer's feed. It reads the lists of all data threads, oldest note first. Every owner notes a change, so the delivery of a
@@ -428,6 +428,6 @@ function endRun({ reads, keys, leads }: Run): void {
 function decidedIn(bucket: string, home: string): Fault {
   return fault(
     'bad_request',
-    `the bucket ${bucket} is consistent, and decided by the hosts of datacenter ${home}: follow it there`
+    `the bucket ${bucket} is consistent, and is managed by the hosts of datacenter ${home}: follow it there`
   )
 }

@@ -16,7 +16,10 @@ export class ListEviction {
   #hasLogged = false
 
   constructor(metrics: Metrics) {
-    this.#evictions = metrics.counter('change_list_evictions_total', 'Lists of changes that ended to make room for others')
+    this.#evictions = metrics.counter(
+      'change_list_evictions_total',
+      'Lists of changes that were dropped to free space for others'
+    )
   }
 
   look(context: ListerContext): void {

@@ -20,7 +20,8 @@ export class ListReset {
       this.#pause = { id, untilMs: context.now() + listPauseMs }
       return reply()
     }
-    if (this.#pause?.id !== id || !this.isPaused(context)) return reply('a restart, a delay or another reset came in between')
+    if (this.#pause?.id !== id || !this.isPaused(context))
+      return reply('it was interrupted by a restart, a delay or another reset')
     this.#pause = undefined
     if (step === 'cancel') reply()
     else replaceLists(reply, context)

@@ -49,7 +49,10 @@ export class ListUpkeep {
   readonly #overflown = new WeakSet<ChangeList>()
 
   constructor(metrics: Metrics) {
-    this.#overflows = metrics.counter('change_list_overflows_total', 'Times that a list of changes was trimmed for its size')
+    this.#overflows = metrics.counter(
+      'change_list_overflows_total',
+      'Times that a list of changes was trimmed because it exceeded its size limit'
+    )
   }
 
   step(message: ListerStep, context: ListerContext): Progress {
@@ -111,7 +114,7 @@ export class ListUpkeep {
 
   #lapse({ bucket }: ChangeList, context: ListerContext): void {
     if (!context.resources.shared.changes.drop(bucket, context)) return
-    context.log.info({ bucket }, "no feed has asked for the bucket's changes within its retention: they are no longer listed")
+    context.log.info({ bucket }, "no feed has asked for the bucket's changes within its retention: they are no longer recorded")
   }
 
   #trimming(list: ChangeList, dueMs: number, bytesMax: number, context: ListerContext): Walk {

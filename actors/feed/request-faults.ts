@@ -12,7 +12,7 @@ const malformed = fault(
 const badGroupName = fault('bad_request', 'group and member names must have 1 to 64 characters from A-Z a-z 0-9 _ -')
 const badKeys = fault(
   'bad_request',
-  `a member names at most ${lentChangesMax} keys, all with the group's prefix: send those of its last reply`
+  `a group member may list at most ${lentChangesMax} keys, all with the group's prefix: send the keys from its last reply`
 )
 /** Matches a binary string, which has one character per byte. */
 const binary = /^[\0-\xff]*$/

@@ -89,7 +89,7 @@ export const gossipAgent: Behaviour<GossipState, AgentMessage, undefined, System
     )
     context.metrics.observe(
       'gossip_save_open_seconds',
-      'How long the open save of the members has taken so far; 0 if there is none',
+      'How long the current save of the member list has taken so far; 0 if none is in progress',
       () => state.file.openMs(context.now()) / 1_000
     )
     observeClock(state, context)

@@ -7,7 +7,7 @@ import { setRow, setSelf } from './gossip-rows.ts'
 import { commit, type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf } from './gossip-state.ts'
 
 const counters = {
-  regrouping: ['gossip_regroupings_total', 'Changes of the group of newcomers that this host leads'],
+  regrouping: ['gossip_regroupings_total', 'Changes to the group of joining hosts that this host leads'],
   death: ['gossip_declared_dead_total', 'Members that an operator declared dead at this host']
 } as const
 

@@ -82,7 +82,10 @@ function letSelfIn(state: GossipState, context: GossipContext): void {
   const { cluster, members, table } = remembered
   if ((state.cluster ?? cluster).id !== cluster.id) return
   const { seat, weight, place, isWaiting: waits } = former
-  context.log.warn({ uid, formerly: former.uid }, 'no member answers: this host joins the members that its directory lists')
+  context.log.warn(
+    { uid, formerly: former.uid },
+    'no member answers: this host is rejoining the members that are listed in its data directory'
+  )
   const ticket = ticketOf(members)
   takeWelcome(
     state,
@@ -118,7 +121,7 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
   const refuse = (why: string, holder: Member): void => {
     refused(state, 'name-taken', context)
     if (isFirst(state, `name ${member.uid}`))
-      context.log.warn({ name: member.name, theirs: member.uid, ours: holder.uid }, `refused to let a host in: ${why}`)
+      context.log.warn({ name: member.name, theirs: member.uid, ours: holder.uid }, `refused to let a host join: ${why}`)
     context.signal(gossipAgentOf(member.name), { kind: 'gossip-unwelcome', uid: member.uid, holder: holder.uid, why })
   }
   for (const holder of holders) {
@@ -126,7 +129,7 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     if (holder.uid === context.resources.self.uid || (holder.state !== 'down' && !isFormer)) {
       // If the earlier host is gone, a probe will soon show it.
       if (holder.uid !== context.resources.self.uid) state.doubts.add(holder.uid)
-      return refuse('its name is already in use (it will be let in once the other host is down)', holder)
+      return refuse('its name is already in use (it can join once the other host is down)', holder)
     }
     if (holder.dc !== member.dc)
       return refuse(`its name belongs to a host of datacenter ${holder.dc}, but its dc is ${member.dc}`, holder)
@@ -189,7 +192,7 @@ function isBackAfterHealing({ name, route }: Member, others: readonly Member[]):
 function turnAway(state: GossipState, { name, uid, version }: Member, reason: string, why: string, context: GossipContext): void {
   refused(state, reason, context)
   if (isFirst(state, `${reason} ${uid} ${version}`))
-    context.log.warn({ name, theirs: uid, version }, `refused to let a host in: ${why}`)
+    context.log.warn({ name, theirs: uid, version }, `refused to let a host join: ${why}`)
   context.signal(gossipAgentOf(name), { kind: 'gossip-unwelcome', uid, holder: 0, why })
 }
 
@@ -209,7 +212,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   if (state.cluster !== undefined) {
     context.log.warn(
       { ours: state.cluster.id, theirs: message.cluster.id },
-      'this host belongs to an existing cluster: it is giving up its own'
+      'this host belongs to an existing cluster: it is giving up the cluster that it had founded'
     )
   }
   state.cluster = message.cluster
@@ -242,7 +245,10 @@ export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelc
   if (!isFirst(state, `unwelcome ${message.why}`)) return
   const { name } = context.resources.self
   const advice = message.holder === 0 ? '' : '. Start it under another name, or with the data of the other host'
-  context.log.error({ name, holder: message.holder, why: message.why }, `this host was not let in: ${message.why}${advice}`)
+  context.log.error(
+    { name, holder: message.holder, why: message.why },
+    `this host was not allowed to join: ${message.why}${advice}`
+  )
 }
 
 /** Whether a message comes from this cluster, and from a host that is still a member. */

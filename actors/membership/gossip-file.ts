@@ -139,11 +139,14 @@ export class GossipFile {
     if (this.hangs(context.now()) && !this.#isHangLogged) {
       this.#isHangLogged = true
       context.metrics
-        .counter('gossip_saves_hung_total', 'Saves of the members that took so long that this host fell silent')
+        .counter(
+          'gossip_saves_hung_total',
+          'Saves of the member list that took so long that this host stopped answering other hosts'
+        )
         .add()
       context.log.error(
         { limitMs: saveMsMax },
-        'this host cannot save its members in time, and answers no other host until it has: check its disk, or remove the host'
+        'this host cannot save the member list in time, and will not answer other hosts until it has been saved: check its disk, or remove the host'
       )
     }
     const state = this.#next
@@ -158,7 +161,7 @@ export class GossipFile {
   /** @throws {Error} if the save has failed. The agent then starts over from the file, and nothing that waited is sent */
   takeEnd({ failure }: SaveEnded, context: GossipContext): void {
     if (failure !== undefined) throw new Error(failure)
-    if (this.#isHangLogged) context.log.info({}, 'this host has saved its members, and answers other hosts again')
+    if (this.#isHangLogged) context.log.info({}, 'this host has saved the member list, and is answering other hosts again')
     this.#isHangLogged = false
     this.#ended++
     const due = this.#waiting.filter(({ save }) => save <= this.#ended)

@@ -34,10 +34,14 @@ export function healingAtStart(outage: Outage | undefined, context: GossipContex
 }
 
 export function observeHealing({ healing }: GossipState, { metrics }: GossipContext): void {
-  metrics.observe('healing_due_seconds', 'Time until the cluster goes on without a host that is down; -1 if it will not', () => {
-    const leftMs = healing.status?.leftMs
-    return leftMs === undefined ? -1 : leftMs / 1_000
-  })
+  metrics.observe(
+    'healing_due_seconds',
+    'Time until the cluster continues without a host that is down; -1 if it will not',
+    () => {
+      const leftMs = healing.status?.leftMs
+      return leftMs === undefined ? -1 : leftMs / 1_000
+    }
+  )
   metrics.observe('healing_blocked', '1 while a host is down, and the cluster cannot heal by itself', () =>
     Number(healing.status?.stands === 'blocked')
   )
@@ -65,7 +69,9 @@ export function healingRound(state: GossipState, context: GossipContext): void {
     context.log.warn({ member: status.host, leftMs: status.leftMs }, status.text)
   healing.status = status
   if (verdict?.stands !== 'waiting' || verdict.leftMs > 0 || verdict.keeper.uid !== state.uid) return
-  context.metrics.counter('healing_started_total', 'Times that this host began to take out a member that stayed down').add()
+  context.metrics
+    .counter('healing_started_total', 'Times that this host started to remove or replace a member that stayed down')
+    .add()
   takeRingEvent(state, { kind: 'heal', subject: verdict.subject, change: verdict.change }, context)
 }
 
@@ -165,7 +171,7 @@ function verdictOf(state: GossipState, { resources }: GossipContext): HealingVer
   const members = ringRowsOf(state)
   if (!speaks(state, wireOfJointJoinsAndHealing)) {
     const subject = members.find(member => member.state === 'down')
-    return subject && { stands: 'blocked', subject, why: 'a member has a release that cannot heal' }
+    return subject && { stands: 'blocked', subject, why: 'a member runs a release that does not support healing' }
   }
   return judgeHealing({
     members,
@@ -204,7 +210,7 @@ export function healingStatusOf(
       stands: 'blocked',
       host,
       postponedMs,
-      text: `${host} is down, and the plan that heals is paused: run carillon resume`
+      text: `${host} is down, and the healing plan is paused: run carillon resume`
     }
   if (verdict.stands === 'under way')
     return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }

@@ -79,7 +79,7 @@ function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefine
     subject.state === 'down'
       ? ['removal', `Start a new host with --replaces ${name}`]
       : ['leave', 'Add a host first, or delete keys']
-  const override = 'or enlarge the disks. To begin all the same, add --ignore-room'
+  const override = 'or enlarge the disks. To start anyway, add --ignore-room'
   return whyNoRoom(outlookOf([turn], members, state.cluster), `the ${change} of ${name}`, `${remedy}; ${override}`)
 }
 
@@ -115,7 +115,11 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
       .filter(member => !isGone(member.state))
       .map(member => member.name)
       .sort()
-    return refuse(replyTo, fault('not_found', `there is no host ${JSON.stringify(name)}: there are ${known.join(', ')}`), context)
+    return refuse(
+      replyTo,
+      fault('not_found', `there is no host ${JSON.stringify(name)}: the hosts are ${known.join(', ')}`),
+      context
+    )
   }
   if (subject.dc !== self.dc && !isGone(subject.state)) {
     const why = passToDatacenter(state, subject, message, context)
@@ -132,7 +136,11 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
   if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
   if (order === 'give-up' && responsible === self) {
     if (deathIn(self, subject.uid)?.order === 'heal' && !isSucceeding(self))
-      return refuse(replyTo, fault('bad_request', `${name} is taken out by healing: run carillon abort to cancel that`), context)
+      return refuse(
+        replyTo,
+        fault('bad_request', `${name} is being removed by healing: run carillon abort to cancel that`),
+        context
+      )
     if (state.successor.succession?.name === name) saveSuccession(state, { hasBegun: true }, context)
     takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   } else if (order === 'begin') {
@@ -166,7 +174,7 @@ function subjectNamed(name: string, members: readonly Member[]): Member | undefi
 function passOn(message: Gossip<'remove'>, { name }: Member, context: GossipContext): void {
   if (message.isPassedOn !== true) return context.signal(gossipAgentOf(name), { ...message, isPassedOn: true })
   // Two hosts that each consider the other responsible would forward the request for ever.
-  const detail = `${name} is responsible for removing ${message.name}: try again when gossip has spread`
+  const detail = `${name} is responsible for removing ${message.name}: retry in a few seconds`
   refuse(message.replyTo, fault('unavailable', detail), context)
 }
 
@@ -228,7 +236,7 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
   if (state !== 'down') return fault('bad_request', `${name} is ${state}: stop it first, or let it leave`)
   const running = members.filter(member => member.state !== 'down')
   if (successorOf(subject, running) === undefined) return undefined
-  const detail = `another host is replacing ${name}, which will be removed then: wait for that; carillon doctor names what holds it up`
+  const detail = `another host is replacing ${name}, which will then be removed: wait for that, or run carillon doctor to see what is blocking it`
   return fault('bad_request', detail)
 }
 
@@ -237,7 +245,7 @@ function whyNotTakeOver(state: GossipState, self: Member, subject: Member, accep
   const { uid, name } = subject
   if (acceptsLoss || deathIn(self, uid)?.order !== 'heal' || self.replaces === uid) return undefined
   if (!leavesTwo(subject, ringRowsOf(state), hostsNeeded(state))) return undefined
-  const detail = `healing is already removing ${name}, which joins again if it returns: wait for that. To keep it out for good, and go on with two hosts, run carillon remove ${name} --accept-loss`
+  const detail = `healing is already removing ${name}, which will rejoin if it returns: wait for that. To remove it permanently and continue with two hosts, run carillon remove ${name} --accept-loss`
   return fault('bad_request', detail, { limit: 3, size: 2 })
 }
 
@@ -255,13 +263,13 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   if (witnesses.length > 0 && !acceptsLoss)
     return fault(
       'bad_request',
-      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, and told only ${witnesses.join(', ')}: try again when they can be reached. To go on without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, and told only ${witnesses.join(', ')}: try again when they can be reached. To continue without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
     )
   const isCutOff = !isOwner(self, ringRowsOf(state)) && removerOf(ringRowsOf(state), self, subject) === self
   if (standing === 'joining' && isCutOff && hasVotes(state.table) && !acceptsLoss)
     return fault(
       'bad_request',
-      `${self.name} reaches no owner, so it cannot tell whether ${name} has completed its join: send the request to an owner. If all owners are lost, run carillon remove ${name} --accept-loss`
+      `${self.name} cannot reach any owner, so it cannot tell whether ${name} has completed its join: send the request to an owner. If all owners are lost, run carillon remove ${name} --accept-loss`
     )
   if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
   const few = isOwner(subject, ringRowsOf(state)) ? tooFew(subject, ringRowsOf(state), hostsNeeded(state)) : undefined
@@ -330,7 +338,7 @@ function lacksRoom(member: Member): boolean {
 
 function lackOfData(member: Member): string {
   if (!lacksRoom(member)) return 'does not have its new data yet'
-  return 'has no room for its new data (enlarge its disk, delete keys, or abort the change)'
+  return 'does not have enough free space for its new data (enlarge its disk, delete keys, or abort the change)'
 }
 
 /** What a change waits for before its turn: the change ahead of it, and the hosts that hold that one up. */
@@ -412,7 +420,7 @@ function whyNotRemoved(state: GossipState, dc: string, context: GossipContext): 
     const rows = membersIn(members, stays)
     const kept = planIn(rows)
     if (kept !== undefined) {
-      const detail = `datacenter ${stays} has a plan, kept by ${kept.keeper.name}: wait for it to complete, or abort it (carillon abort)`
+      const detail = `datacenter ${stays} has a plan, managed by ${kept.keeper.name}: wait for it to complete, or abort it (carillon abort)`
       return fault('bad_request', detail)
     }
     // The new datacenter may still be fetching data that exists only in the one to be removed.

@@ -45,7 +45,7 @@ export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, conte
       if (keeper.state === 'down') return refuse(keeperIsDown(state, keeper))
       // Two hosts that each consider the other the keeper would forward the request for ever.
       if (message.isPassedOn === true)
-        return refuse(fault('unavailable', `the plan is kept by ${keeper.name}: try again when gossip has spread`))
+        return refuse(fault('unavailable', `${keeper.name} manages the current plan: retry in a few seconds`))
       return context.signal(gossipAgentOf(keeper.name), { ...message, isPassedOn: true })
     }
     const why = carryOut(state, self, kept?.plan, order, context)
@@ -72,7 +72,7 @@ function tellOthers(state: GossipState, { uid }: Member, context: GossipContext)
 function keeperIsDown(state: GossipState, { name }: Member): Fault {
   return fault(
     'bad_request',
-    `${name} keeps the plan and is down: restart it, or remove it together with the plan (${removalCommandOf(name, ringRowsOf(state), hostsNeeded(state))})`
+    `${name} manages the plan and is down: restart it, or remove it together with the plan (${removalCommandOf(name, ringRowsOf(state), hostsNeeded(state))})`
   )
 }
 
@@ -88,7 +88,7 @@ function carryOut(
   if (order.what === 'stage') return stage(state, self, plan, order.change, context)
   if (order.what === 'submit') return submit(state, self, plan, order.changes, context)
   if (plan === undefined && order.what !== 'commit' && healingStatusOf(state, context)?.stands === 'waiting')
-    return fault('not_found', 'healing has not begun, so there is no plan yet: hold it back with carillon postpone TIME')
+    return fault('not_found', 'healing has not started, so there is no plan yet: delay it with carillon postpone TIME')
   if (plan === undefined)
     return fault('not_found', 'nothing is staged: stage a change first with carillon join, leave, replace or weight')
   const keep = (changed: Partial<Plan>): undefined => {
@@ -124,7 +124,7 @@ function carryOut(
       if (bytesPerSecond === 0 || (bytesPerSecond >= min && bytesPerSecond <= max)) return keep({ bytesPerSecond })
       return fault(
         'bad_request',
-        `the pace is ${bytesPerSecond} bytes per second: use ${min} to ${max} for each host, or 0 for no limit`,
+        `the transfer rate is ${bytesPerSecond} bytes per second: use ${min} to ${max} for each host, or 0 for no limit`,
         {
           limit: max,
           size: bytesPerSecond
@@ -144,7 +144,7 @@ function whyNoRoomFor(state: GossipState, keeper: Member, plan: Plan): Fault | u
   const members = ringRowsOf(state)
   const remedy =
     plan.by === undefined
-      ? 'Enlarge the disks, delete keys, or run carillon abort and add hosts first. To begin all the same, run carillon commit --ignore-room'
+      ? 'Enlarge the disks, delete keys, or run carillon abort and add hosts first. To start anyway, run carillon commit --ignore-room'
       : 'Enlarge the disks, or delete keys'
   return state.cluster && whyNoRoom(outlookOf(turnsLeft({ keeper, plan }, members), members, state.cluster), 'the plan', remedy)
 }
@@ -171,14 +171,14 @@ function stage(
   const isRepeated = (staged: StagedChange): boolean => !('code' in change) && isSameChange(staged, change)
   if (plan?.isCommitted === true) {
     if (plan.by === undefined && plan.changes.some(isRepeated)) return undefined
-    const whose = plan.by === undefined ? 'a plan' : plan.by === 'healing' ? 'a plan that heals' : `a plan by the ${plan.by}`
-    const detail = `${whose} is in progress, kept by ${self.name}: wait for it to complete (carillon commit --wait), or abort it`
+    const whose = plan.by === undefined ? 'a plan' : plan.by === 'healing' ? 'a healing plan' : `a plan by the ${plan.by}`
+    const detail = `${whose} is in progress, managed by ${self.name}: wait for it to complete (carillon commit --wait), or abort it`
     return fault('bad_request', detail)
   }
   if (plan === undefined && self.standing !== 'up')
     return fault(
       'bad_request',
-      `${self.name} is ${self.standing} and cannot keep a plan: send the request to a host that is up; if none is, carillon doctor names the way back`
+      `${self.name} is ${self.standing} and cannot manage a plan: send the request to a host that is up; if none is, run carillon doctor to see how to recover`
     )
   if ('code' in change) return change
   for (const subject of needlessSelvesOf(state, change))
@@ -214,7 +214,7 @@ function submit(
 ): Fault | undefined {
   if (plan !== undefined) return fault('bad_request', 'a plan already exists: wait for it to complete')
   if (self.standing !== 'up')
-    return fault('bad_request', `${self.name} is ${self.standing} and cannot keep a plan: wait until it is up`)
+    return fault('bad_request', `${self.name} is ${self.standing} and cannot manage a plan: wait until it is up`)
   const changes: StagedChange[] = []
   for (const each of wanted) {
     const change = changeOf(ringRowsOf(state), each)
@@ -265,7 +265,7 @@ function waitsOfStaged(state: GossipState, turn: StagedChange): readonly string[
   if (progressOf(turn, members) === 'waiting') {
     if (isDoubted(member.state)) return [waitFor(state, member, '')]
     if (member.healing?.disk?.hold !== undefined)
-      return [`${member.name} has run out of room (enlarge its disk, or run carillon abort)`]
+      return [`${member.name} has run out of disk space (enlarge its disk, or run carillon abort)`]
     const why = turn.kind === 'leave' ? whyNotLeave(member, members, hostsNeeded(state))?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }

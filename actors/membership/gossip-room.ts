@@ -95,7 +95,7 @@ function judgeJoin(state: GossipState, size: DiskSize, spaceBytes: number, conte
   const hold: RoomHold | undefined = uid === undefined ? undefined : { uid, plan }
   if (hold?.uid === held?.uid && hold?.plan === held?.plan && !(isJoining && hold !== undefined)) return
   if (hold !== undefined && isJoining)
-    context.metrics.counter('joins_held_for_room_total', 'Times that this host dropped out of a join for lack of room').add()
+    context.metrics.counter('joins_held_for_room_total', 'Times that this host withdrew from a join for lack of disk space').add()
   takeRingEvent(state, { kind: 'room', hold, resumes: isWanted && plan === 0 }, context)
 }
 

@@ -326,7 +326,10 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
   const self = selfOf(state, context)
   if (isGone(self.state)) return
   if (isGone(claimed.state) && claimed.isHealed === true) {
-    context.log.warn({ uid: self.uid }, 'this host was away for too long, and the cluster has gone on without it')
+    context.log.warn(
+      { uid: self.uid },
+      'this host was down or unreachable for too long, and the cluster has continued without it'
+    )
     return setRow(state, withState({ ...self, isHealed: true }, claimed.state), undefined, context)
   }
   if (isGone(claimed.state)) {

@@ -79,7 +79,10 @@ export function runRound(state: GossipState, context: GossipContext): void {
   if (port === undefined || run.isOver) return
   const { zone } = context.resources.self
   if (run.held !== undefined && correctsZone(selfOf(state, context), state.members.members, zone)) {
-    context.log.info({ uid: state.uid, zone }, 'this host has waited because of its zone: it starts over with the new one')
+    context.log.info(
+      { uid: state.uid, zone },
+      'this host was waiting to join because of its zone: it is starting over with the new zone'
+    )
     end(state)
     return port.outdated()
   }
@@ -257,7 +260,7 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
   if (port !== undefined && isAstray(state, context)) {
     end(state)
     return port.refused(
-      `its data is that of a cluster of its own (id ${ours}), but it is told to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join and gateway.join. To join, start it with an empty data directory; carillon backup and carillon restore can bring the keys along`
+      `its data belongs to one cluster (id ${ours}), but it is configured to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join and gateway.join. To join, start it with an empty data directory; carillon backup and carillon restore can copy the keys over`
     )
   }
   if (isFirst(state, `foreign ${host}`))
@@ -270,14 +273,14 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
 function refuseCopy(state: GossipState, port: RunPort, { host }: GossipContext): void {
   end(state)
   port.refused(
-    `its data directory is a copy of that of ${host}, which is running. To add a host, give it another name and an empty data directory. To move ${host}, stop it first`
+    `its data directory was copied from ${host}, which is running. To add a host, give it another name and an empty data directory. To move ${host}, stop it first`
   )
 }
 
 function giveUpIdentity(state: GossipState, port: RunPort, witness: Member, context: GossipContext): void {
   context.log.warn(
     { uid: state.uid, witness: witness.name },
-    'the data directory is an old copy, since other hosts know a later run of this host: it keeps its records, and joins again under a new identity'
+    'the data directory is an old copy, since other hosts have seen this host start more recently: it keeps its records, and rejoins under a new identity'
   )
   // The copy may date from a time when this host was alone. It must not take itself for the whole cluster.
   if (state.members.get(witness.uid) === undefined) state.members.set(witness)

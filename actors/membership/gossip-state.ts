@@ -284,7 +284,7 @@ export function ringRowsOf(state: GossipState): readonly Member[] {
 
 export function selfOf(state: GossipState, context: GossipContext): Member {
   const self = state.members.get(context.resources.self.uid)
-  if (self === undefined) throw new Error('the list of members lacks this host itself')
+  if (self === undefined) throw new Error('the member list does not include this host')
   return self
 }
 

@@ -67,7 +67,7 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
     switch (message.kind) {
       case 'change-user':
         if (state.waiting.length >= waitingMax) {
-          const detail = `${waitingMax} changes of users wait for the disk of ${context.host}: make the change at another host`
+          const detail = `${waitingMax} changes to users are waiting for the disk of ${context.host}: make the change on another host`
           return refuse(message.replyTo, fault('overloaded', detail, { outcome: 'refused', limit: waitingMax }), context)
         }
         state.waiting.push({ order: message, deadlineMs: context.deadlineMs })
@@ -154,7 +154,7 @@ function takeEnd(state: State, failure: Fault | undefined, context: KeeperContex
   state.isSaved = failure === undefined && !hasLearned
   reportEnd(state, failure, context)
   if (change !== undefined && failure !== undefined) {
-    const detail = `${failure.detail}. Nothing was changed: make the change at another host`
+    const detail = `${failure.detail}. Nothing was changed: make the change on another host`
     refuse(change.replyTo, fault(failure.code, detail, { outcome: 'refused' }), context)
   } else if (change !== undefined) {
     use(state, mergeUsers(state.table, change.rows), context)
@@ -186,7 +186,8 @@ function use(state: State, table: UserTable, context: KeeperContext): void {
 function reportEnd(state: State, failure: Fault | undefined, { log, metrics }: KeeperContext): void {
   if (failure !== undefined) {
     metrics.counter('user_saves_failed_total', 'Attempts to save the users that failed').add()
-    if (!state.hasFailed) log.error({ error: failure.detail }, 'this host cannot save its users: make room, or check its disk')
+    if (!state.hasFailed)
+      log.error({ error: failure.detail }, 'this host cannot save its users: free some disk space, or check its disk')
   } else if (state.hasFailed) log.info({}, 'this host has saved its users again')
   state.hasFailed = failure !== undefined
 }

@@ -113,7 +113,7 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
     const settings = context.resources.autoscale
     if (settings === undefined) throw new Error('the autoscaler was started but is not configured')
     const steps = (step: string): Counter =>
-      context.metrics.counter('autoscaler_steps_total', 'Steps of the autoscaler: hosts requested, joined or let go', { step })
+      context.metrics.counter('autoscaler_steps_total', 'Steps of the autoscaler: hosts requested, joined or removed', { step })
     const scaling: ScaleState = {
       ...state,
       settings,

@@ -434,14 +434,21 @@ function takeRoom(state: TransferState, disk: DiskFacts, context: TransferContex
   const { division } = room
   room.measured(disk, context.now())
   if (room.division === 'overdue' && division !== 'overdue') {
-    context.metrics.counter('transfer_division_timeouts_total', 'Times that a transfer gave up waiting for a division').add()
-    context.log.warn({ share: disk.dividing_share }, 'the division of the table takes too long, so the move goes on beside it')
+    context.metrics
+      .counter('transfer_division_timeouts_total', 'Times that a transfer stopped waiting for the table to be divided')
+      .add()
+    context.log.warn(
+      { share: disk.dividing_share },
+      'dividing the table is taking too long, so the transfer continues at the same time'
+    )
   }
   state.isOutOfRoom = room.isExhausted && state.active.size > 0
   if (wasOutOfRoom || !state.isOutOfRoom) return
-  context.metrics.counter('transfer_out_of_room_total', 'Times that a transfer had to wait for room on this host’s disk').add()
+  context.metrics
+    .counter('transfer_out_of_room_total', 'Times that a transfer had to wait for free space on this host’s disk')
+    .add()
   const text =
-    'the disk has no room for further partitions, so the move waits: enlarge the disk, delete keys, or abort the change'
+    'the disk has no free space for more partitions, so the transfer is paused: enlarge the disk, delete keys, or abort the change'
   context.log.error({ bytes: disk.bytes, used: disk.used_bytes }, text)
 }
 
@@ -522,7 +529,10 @@ function damaged(run: Run, context: TransferContext): void {
   const { partition, source } = run
   if (run.attempt < damagedAttemptsMax) return later(run, context)
   // Without the owner's floors, deleted keys that this host still has are not dropped. Nothing else is lost.
-  context.log.warn({ partition, source }, 'an owner has damaged records that were not repaired: ignoring its floors')
+  context.log.warn(
+    { partition, source },
+    'an owner has damaged records that were not repaired: ignoring its information about purged keys'
+  )
   run.isWithoutFloors = true
   startOver(run, context)
 }

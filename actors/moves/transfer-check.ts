@@ -65,7 +65,7 @@ export class TransferChecks {
     for (const [source, check] of [...this.#left].slice(0, checksAtOnce)) {
       if (check.running !== undefined) {
         if (context.now() - check.running.heardMs < silenceMs) continue
-        context.log.warn({ source, arrival }, 'the check of a transfer has fallen silent: restarting it')
+        context.log.warn({ source, arrival }, 'the check of a transfer has stopped responding: restarting it')
         stop(check, context)
       }
       // If either host has been taken out, the check stays open until a new plan drops it.

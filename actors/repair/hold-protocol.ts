@@ -14,6 +14,6 @@ export interface HoldsListed {
 }
 
 export function heldSecondsGauge(metrics: Metrics, work: DeletionHold['work']): Gauge {
-  const help = 'How long purges or the erasure of expired values have been held up'
+  const help = 'How long purges or the erasure of expired values have been blocked'
   return metrics.gauge('deletions_held_seconds', help, { work }, { over: 'max' })
 }

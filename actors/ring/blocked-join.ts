@@ -19,7 +19,9 @@ export function blockedJoinText({ hosts, pace }: Pick<RingView, 'hosts' | 'pace'
     ({ state, succession }) => state === 'joining' && succession?.of === first.name && succession.stage !== 'refused'
   )
   const sequel =
-    first.locksPlan === true && pace !== undefined ? `${first.name} keeps the plan, so stage it again` : 'it continues'
+    first.locksPlan === true && pace !== undefined
+      ? `${first.name} manages the plan, so stage the join again`
+      : 'the join continues'
   if (dead.length === 1 && heir !== undefined) return `${blocked}: ${sequel} once ${heir.name} has taken that place`
   const isFree = !hosts.some(({ successor }) => successor === uid)
   if (dead.length > 1 || first.standing !== 'up' || first.zone !== zone || !isFree || first.locksPlan === true)

@@ -40,6 +40,6 @@ export function firstDatacenterOf({ hosts, others = [] }: RingView): string {
 /** For a consistent bucket whose home was removed, and that has no heir yet. */
 export function homelessFault(bucket: string, home: string | undefined, { gone }: RingView): Fault | undefined {
   if (home === undefined || gone?.includes(home) !== true) return undefined
-  const detail = `the bucket ${bucket} was decided by datacenter ${home}, which is removed: if this lasts, run carillon remove --datacenter ${home} again`
+  const detail = `the bucket ${bucket} was managed by datacenter ${home}, which has been removed: if this persists, run carillon remove --datacenter ${home} again`
   return fault('unavailable', detail, { outcome: 'refused' })
 }

@@ -22,13 +22,16 @@ export class LimitNotes {
     this.#counterOf(kind).add()
     if (nowMs < this.#nextLogMs) return
     this.#nextLogMs = nowMs + logIntervalMs
-    this.#log.warn({ [this.#scope]: name, limit: kind }, `a ${this.#scope} exceeds its limit, and is refused further requests`)
+    this.#log.warn(
+      { [this.#scope]: name, limit: kind },
+      `a ${this.#scope} has exceeded its limit, so some of its requests are refused`
+    )
   }
 
   #counterOf(kind: LimitKind): Counter {
     let counter = this.#counters.get(kind)
     if (counter === undefined) {
-      const help = 'Requests that were refused because a client or a bucket exceeds a limit of its own, by limit'
+      const help = 'Requests that were refused because a client or a bucket exceeded its own limit, by limit'
       counter = this.#metrics.counter('limits_exceeded_total', help, { scope: this.#scope, limit: kind })
       this.#counters.set(kind, counter)
     }

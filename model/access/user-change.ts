@@ -65,10 +65,10 @@ function addedUser(
   if (!isUserName(name))
     return fault(
       'bad_request',
-      `${JSON.stringify(name.slice(0, 64))} is not a valid user name: use 1 to 32 of A-Z a-z 0-9 _ -, beginning with a letter or digit, and none of the names that hosts use`
+      `${JSON.stringify(name.slice(0, 64))} is not a valid user name: use 1 to 32 of A-Z a-z 0-9 _ -, beginning with a letter or digit, and do not use a name that is reserved for hosts`
     )
   if (known !== undefined && known.isRemoved !== true)
-    return fault('key_exists', `the user ${name} exists: change it, or choose another name`)
+    return fault('key_exists', `the user ${name} already exists: change it, or choose another name`)
   const written = { version: 1, writer }
   const rights = { ...written, role, grants, ...(expiresMs === undefined ? {} : { expiresMs }) }
   const life = { version: (known?.life.version ?? 0) + 1, writer }
@@ -87,7 +87,7 @@ function roomFault(table: UserTable, known: UserRow | undefined, isUser: boolean
   if (isUser && otherUsers >= limits.usersMax)
     return fault('bad_request', `the limit of ${limits.usersMax} users is reached: remove one first`, { limit: limits.usersMax })
   if (known !== undefined || rows.length < limits.userNamesMax) return undefined
-  return fault('bad_request', `the limit of ${limits.userNamesMax} names is reached: use the name of a removed user`, {
+  return fault('bad_request', `the limit of ${limits.userNamesMax} user names is reached: reuse the name of a removed user`, {
     limit: limits.userNamesMax
   })
 }

@@ -193,7 +193,7 @@ function pendingChoice(settings: AutoscaleSettings, before: AutoscaleMemory, see
   const misplaced = misplacedMembersOf(seen.ring?.members ?? [])
   const started = waiting.filter(name => !misplaced.some(({ host }) => host === name)).slice(0, Math.max(0, wanted.hosts - count))
   if (started.length > 0 && atMs >= vetoed.joinUntilMs) {
-    const why = `${wanted.hosts} hosts are wanted, and ${started.join(', ')} ${started.length === 1 ? 'has' : 'have'} started`
+    const why = `${wanted.hosts} hosts were requested, and ${started.join(', ')} ${started.length === 1 ? 'has' : 'have'} started`
     const { joinAtMs = atMs + gatherMs } = wanted
     if (count + started.length < wanted.hosts && atMs < joinAtMs)
       return { why, memory: { ...reset, wanted: { ...wanted, joinAtMs } } }
@@ -201,7 +201,7 @@ function pendingChoice(settings: AutoscaleSettings, before: AutoscaleMemory, see
   }
   // A program may start only one host for each request. Once any has joined, the load decides again.
   if (wanted.from < count && count < wanted.hosts) return undefined
-  if (atMs < wanted.untilMs) return { why: `waiting for ${wanted.hosts} hosts, there are ${count}`, memory: reset }
+  if (atMs < wanted.untilMs) return { why: `waiting for ${wanted.hosts} hosts, but there are only ${count}`, memory: reset }
   return { why: `${wanted.hosts} hosts did not start in time`, memory: { ...reset, wanted: undefined, restUntilMs } }
 }
 
@@ -305,7 +305,7 @@ function leaverOf({ settings, situation, atMs, most }: Check, shortage: Shortage
   const isTooMany = count > most
   const isRemembered = shortage !== undefined && atMs < shortage.untilMs && count <= shortage.hosts
   if (isRemembered && !isTooMany && trafficOf(situation) > shrinkBelow * shortage.requestsPerSecond)
-    return { obstacle: `fewer hosts were too slow for ${Math.round(shortage.requestsPerSecond)} requests a second` }
+    return { obstacle: `a smaller cluster was too slow for ${Math.round(shortage.requestsPerSecond)} requests a second` }
   return leaverFor(situation, stopsLastOnly, uses => {
     const high = uses.find(use => (isTooMany ? use.host !== undefined && use.pressure > 1 : peakOf([use]) >= shrinkBelow))
     return high && `${high.resource} would be at ${percent(peakOf([high]))} of its target`

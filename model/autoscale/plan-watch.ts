@@ -32,7 +32,7 @@ export function planSeen(members: readonly Member[], waitsFor: readonly string[]
   const { keeper, plan } = kept
   const stands = plan.isPaused ? 'paused' : plan.isCommitted ? 'in progress' : 'staged'
   const [change] = plan.changes
-  if (plan.by === 'healing') return { kind: 'operators', text: `a plan that heals is ${stands} on ${keeper.name}`, id: plan.id }
+  if (plan.by === 'healing') return { kind: 'operators', text: `a healing plan is ${stands} on ${keeper.name}`, id: plan.id }
   if (plan.by === undefined || change === undefined) {
     const count = plan.changes.length
     const text = `an operator's plan of ${count} ${count === 1 ? 'change' : 'changes'} is ${stands} on ${keeper.name}`

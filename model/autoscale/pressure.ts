@@ -86,8 +86,8 @@ export function usesOf(targets: AutoscaleTargets, hosts: readonly LoadedHost[], 
 function diskUseOf({ name, load, isEvicting }: LoadedHost, target: number, factor: number | undefined): Use {
   const others = load.disk - load.diskData
   const pressure = factor === undefined ? 0 : share(load.disk + load.diskData * (factor - 1), target)
-  const evicting = isEvicting === true ? `${name} is still deleting what it has given away` : undefined
-  const excuse = share(others, target) >= 1 ? `other files than its data fill the disk of ${name}` : evicting
+  const evicting = isEvicting === true ? `${name} is still deleting data that it no longer owns` : undefined
+  const excuse = share(others, target) >= 1 ? `the disk of ${name} is filled by files other than its data` : evicting
   return { resource: 'disk', pressure, host: name, excuse }
 }
 

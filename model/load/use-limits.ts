@@ -121,6 +121,6 @@ const units: Readonly<Record<LimitKind, readonly [one: string, many: string]>> =
  */
 export function excessFault({ kind, limit, retryAfterMs }: Excess, subject: string, setting: string): Fault {
   const [one, many] = units[kind]
-  const detail = `${subject} may have ${limit} ${limit === 1 ? one : many} at this host (${setting}): retry in ${retryAfterMs} ms`
+  const detail = `${subject} is limited to ${limit} ${limit === 1 ? one : many} at this host (${setting}): retry in ${retryAfterMs} ms`
   return fault('rate_limited', detail, { limit, retryAfterMs, outcome: 'refused' })
 }

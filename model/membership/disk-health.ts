@@ -22,7 +22,7 @@ export function isOfDisk(degradation: Degradation | undefined): boolean {
 /** Completes "NAME is degraded: …". */
 export function degradedText({ cause, isFull }: Degradation): string {
   if (cause === 'network_slow') return `its network is slow, with round trips of over ${slowRoundTripMs} ms in its datacenter`
-  if (cause === 'disk_full') return 'its disk has room only for deletes'
+  if (cause === 'disk_full') return 'its disk has only enough free space for deletes'
   return `its disk ${cause === 'disk_hangs' ? 'hangs' : 'is slow'}${isFull ? ', and writes have piled up in its memory' : ''}`
 }
 

@@ -20,19 +20,19 @@ export function misplacementText(found: Misplacement): Advice & { readonly detai
   switch (stage) {
     case 'outside':
       return {
-        detail: `${host} is not let in: ${differenceOf(found)}`,
-        remedy: `${correction}. To found ${value}, start its first host with gateway.join and without join. If the cluster’s first host should have had ${value}, see docs/datacenters.md#a-wrong-or-forgotten-dc`
+        detail: `${host} is not allowed to join: ${differenceOf(found)}`,
+        remedy: `${correction}. To create the datacenter ${value}, start its first host with gateway.join and without join. If the cluster’s first host should have had ${value}, see docs/datacenters.md#a-wrong-or-forgotten-dc`
       }
     case 'waiting': {
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
       return {
-        detail: `${host} waits: ${differenceOf(found)}`,
+        detail: `${host} is waiting to join: ${differenceOf(found)}`,
         ...adviceOf([way(correction), way(`if ${value} is right, let it join`, ...commands)])
       }
     }
     default:
       return {
-        detail: `${host} seems to lack the setting zone: ${differenceOf(found)}`,
+        detail: `${host} seems to have been started without the zone setting: ${differenceOf(found)}`,
         ...adviceOf([
           way(`start a host with the zone that ${host} should have; see docs/zones.md#a-forgotten-zone`),
           way(`then let ${host} leave`, `carillon leave ${host}`, 'carillon commit')

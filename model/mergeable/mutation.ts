@@ -203,7 +203,7 @@ function lossIn(body: Uint8Array, parsed: unknown, levels: number): Fault | unde
     else if (colon !== undefined && names.length <= levels) {
       const name: unknown = JSON.parse(text!)
       if (names.at(-1)!.has(name))
-        return fault('bad_request', `${shown(name)} is given twice: join the two, or send two operations`)
+        return fault('bad_request', `${shown(name)} is given twice: combine the two, or send two operations`)
       names.at(-1)!.add(name)
     }
   }

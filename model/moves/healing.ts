@@ -49,7 +49,7 @@ export type HealingVerdict =
 /** A host needs room for this many times its estimated gain, since partitions differ in size and keep growing. */
 const roomFactor = 1.5
 
-const ampleRoomText = 'healToTwo acts once a disk has grown by more than the room that it has left, or is full'
+const ampleRoomText = 'healToTwo takes effect only when a disk is full, or has grown by more than its remaining free space'
 
 /** The setting that applies: the highest of the owners that run, or 0 if any of them has healing off. */
 export function healAfterMsOf(members: readonly Member[]): number {
@@ -114,7 +114,7 @@ function isFreeToKeep({ uid, standing, plan, removing, nextWeight }: Member, mem
 function whyNoMajority(members: readonly Member[]): string | undefined {
   const down = members.filter(({ state, standing }) => state === 'down' && standing !== 'joining')
   if (down.length > 1) return `${down.length} hosts are down (${namesOf(down)}), and may have writes that no other host has`
-  return runningOwnersOf(members).length > down.length ? undefined : 'the hosts that run are no majority'
+  return runningOwnersOf(members).length > down.length ? undefined : 'the running hosts are not a majority'
 }
 
 function whyNotNow(subject: Member, { members, promised }: HealingFacts): string | undefined {
@@ -132,7 +132,7 @@ function whyNotNow(subject: Member, { members, promised }: HealingFacts): string
   if (plan?.isPaused === true) return 'an operator has paused a plan'
   const isStaged =
     plan?.isCommitted === false && plan.changes.some(each => each.kind === 'replace' && each.replaced === subject.uid)
-  return isStaged ? 'an operator has staged its replacement, which waits for carillon commit' : undefined
+  return isStaged ? 'an operator has staged its replacement, which is waiting for carillon commit' : undefined
 }
 
 /** The host that may have ended the promised change behind a partition. After a leave, the ring is the same as after healing. */
@@ -162,7 +162,7 @@ function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): Staged
   if (newcomer !== undefined) return { kind: 'replace', uid: newcomer.uid, replaced: uid, isDead: true }
   const lack =
     subject.standing === 'up'
-      ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' that reports enough room'}`
+      ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' that reports enough free space'}`
       : 'no newcomer can replace a host that is leaving'
   if (others.length < needed) {
     const tooFew = `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
@@ -170,11 +170,11 @@ function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): Staged
     const why =
       whyNotTwo(others, members, needed, facts) ?? (isWaitingHarmful(subject, others, outage) ? undefined : ampleRoomText)
     if (why !== undefined) return `${tooFew}; ${why}`
-  } else if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
+  } else if (neighbours.length === 0 && zones < needed) return `its whole zone is down, and ${lack}`
   const full = others.filter(
     heir => gained.has(heir.name) && !hasRoom(heir.healing?.disk, replicaBytes * gained.get(heir.name)!, isDue)
   )
-  return full.length > 0 ? `there is too little room on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
+  return full.length > 0 ? `there is not enough free space on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
 }
 
 /** A host has until healing is due to measure its disk. */

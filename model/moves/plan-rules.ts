@@ -20,7 +20,7 @@ export interface PlanSetting {
 export function whyNotPlanned(changes: readonly StagedChange[], { members, hostsNeeded }: PlanSetting): Fault | undefined {
   if (changes.length > limits.planChangesMax)
     return bad(
-      `the plan has ${changes.length} changes, over the limit of ${limits.planChangesMax}: commit a part, then stage the rest`,
+      `the plan has ${changes.length} changes, over the limit of ${limits.planChangesMax}: commit some of them, then stage the rest`,
       {
         limit: limits.planChangesMax,
         size: changes.length
@@ -59,7 +59,7 @@ function whyNot(change: StagedChange, members: readonly Member[]): Fault | undef
   const member = members.find(({ uid }) => uid === change.uid)
   if (member === undefined || isGone(member.state))
     return bad(
-      `${member?.name ?? `host ${change.uid}`} is gone, or came back without its data: stage another change, or abort the plan`
+      `${member?.name ?? `host ${change.uid}`} is no longer a member, or has returned without its data: stage another change, or abort the plan`
     )
   switch (change.kind) {
     case 'join':
@@ -95,14 +95,14 @@ function whyNotWeigh(member: Member, weight: number, members: readonly Member[])
 
 export function whyNotReplace(member: Member, replaced: number, members: readonly Member[]): Fault | undefined {
   const old = members.find(({ uid }) => uid === replaced)
-  if (old === undefined || isGone(old.state)) return bad('the host to replace is gone')
+  if (old === undefined || isGone(old.state)) return bad('the host to be replaced is no longer a member')
   const { name } = member
   if (old === member || old.name === name)
     return bad(`${name} cannot replace itself: if it has lost its disk, start it again under the same name`)
   if (member.standing !== 'joining')
     return bad(`${name} is already a member: replace a host only with one that is waiting or joining`)
   if (members.some(other => other.name === name && other !== member && !isGone(other.state)))
-    return bad(`${name} is already replacing its former self`)
+    return bad(`${name} is already replacing its own former identity`)
   if (member.dc !== old.dc || member.zone !== old.zone)
     return bad(
       `${name} is in zone ${member.zone} of ${member.dc}, ${old.name} in zone ${old.zone} of ${old.dc}: use a host in the same zone`
@@ -123,7 +123,7 @@ function whyNotSteady(member: Member, members: readonly Member[]): Fault | undef
   if (standing !== 'up') return bad(`${name} is already leaving`)
   if (nextWeight !== undefined) return bad(`${name} is changing its weight: wait until that is done`)
   if (removing !== undefined) return bad(`${name} is carrying out the removal of a host: wait until that is done`)
-  if (replaces !== undefined) return bad(`${name} has just replaced another host: wait until that one is gone`)
+  if (replaces !== undefined) return bad(`${name} has just replaced another host: wait until that host has been removed`)
   if (displacedOf(members).has(uid)) return bad(`${name} has been replaced by another host`)
   if (members.some(other => other.replaces === uid && other.standing === 'joining' && !isGone(other.state)))
     return bad(`${name} is being replaced by another host`)
@@ -176,5 +176,5 @@ function unknownHostFault(members: readonly Member[], name: string): Fault {
     .map(member => member.name)
     .sort()
   const named = JSON.stringify(name.slice(0, 64))
-  return fault('not_found', `there is no host ${named} in this datacenter: there are ${known.join(', ')}`)
+  return fault('not_found', `there is no host ${named} in this datacenter: the hosts are ${known.join(', ')}`)
 }

@@ -26,7 +26,7 @@ export function whyNotTwo(
   if (hasOtherDatacenters) return 'healToTwo applies only to a cluster with one datacenter'
   const present = members.filter(({ state }) => !isGone(state))
   const earlier = present.filter(member => wireOfAll([member]) < wireOfHealingToTwo)
-  if (earlier.length > 0) return `the release on ${namesOf(earlier)} does not know healToTwo`
+  if (earlier.length > 0) return `the release on ${namesOf(earlier)} does not support healToTwo`
   const off = survivors.filter(({ healing }) => healing?.toTwo === undefined)
   if (off.length > 0) return `healToTwo is off on ${namesOf(off)}`
   const quorums = [

@@ -99,7 +99,7 @@ export function whyNoRoom(outlooks: readonly DiskOutlook[], change: string, reme
   const more = full.length > hostsNamedMax ? [`and ${full.length - hostsNamedMax} more`] : []
   const hosts = [...full.slice(0, hostsNamedMax).map(outlookText), ...more].join(', ')
   const figures = { size: first.peakBytes, limit: Math.max(0, writableBytesOf(first.disk)) }
-  return fault('storage_full', `the disks have too little room for ${change}: ${hosts}. ${remedy}`, {
+  return fault('storage_full', `the disks do not have enough free space for ${change}: ${hosts}. ${remedy}`, {
     ...figures,
     outcome: 'refused'
   })

@@ -121,7 +121,7 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (mayHaveWatched(subject, facts))
     return `${self.name} has lost its data directory, and cannot tell whether ${name} has been running since its first start. If that is the right host, run ${replaceCommand(facts)}`
   // The command is refused while there is another plan.
-  const shortcut = planIn(members) === undefined ? `. To begin at once, run ${replaceCommand(facts)}` : ''
+  const shortcut = planIn(members) === undefined ? `. To start immediately, run ${replaceCommand(facts)}` : ''
   if (!hasWaited) return `${name} has to stay down for a minute${shortcut}`
   if (members.some(each => each.name === name && each !== subject && !isGone(each.state)))
     return `${name} went down again while it was restoring a lost disk. Run ${replaceCommand(facts)}`
@@ -140,7 +140,7 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
     ({ kind, by }) => kind === 'join' && isDoubted(by.state) && decodeArrived(by) !== 'none'
   )?.by
   if (silent !== undefined)
-    return `${silent.name} went silent as it was completing its join. Start that host, or run carillon remove ${silent.name}`
+    return `${silent.name} stopped responding while it was completing its join. Start that host, or run carillon remove ${silent.name}`
   const owners = members.filter(member => member.state !== 'down' && isOwner(member, members))
   const unsteady = owners.filter(owner => isDoubted(owner.state) || !knowsEpoch(owner, membershipEpoch(members)))
   if (unsteady.length > 0) return `it has to hear from ${namesOf(unsteady)} first`
@@ -166,10 +166,12 @@ function mayHaveWatched(subject: Member, { self, members }: SuccessionFacts): bo
 function riskOf(subject: Member, { members, replicaCounts }: SuccessionFacts): string | undefined {
   const down = othersDown(subject, members)
   if (down.length > 0)
-    return `${namesOf(down)} ${down.length === 1 ? 'is' : 'are'} down too, so some writes may be on no running host`
+    return `${namesOf(down)} ${down.length === 1 ? 'is' : 'are'} down too, so some writes may not be on any running host`
   if (replicaCounts.includes(1)) return `a bucket has n = 1, so ${subject.name} has the only copy of some keys`
   const running = members.filter(member => member !== subject && member.state !== 'down' && isOwner(member, members))
-  return running.length > 1 ? undefined : `the running hosts are no majority, so ${subject.name} may have writes that they lack`
+  return running.length > 1
+    ? undefined
+    : `the running hosts are not a majority, so ${subject.name} may have writes that they lack`
 }
 
 /** A drained host counts as well, since its hints were part of quorums. Hosts that an operator has given up by a command do not. */
@@ -197,7 +199,7 @@ function replaceCommand({ self, succession }: SuccessionFacts): string {
 }
 
 function joinAdvice({ name }: Member): string {
-  return `let it join in a place of its own with carillon join ${name} && carillon commit`
+  return `let it join as an additional host with carillon join ${name} && carillon commit`
 }
 
 function choices(facts: SuccessionFacts): string {

@@ -184,8 +184,5 @@ function readSession(bytes: Buffer, end: number): Session {
 }
 
 function refused(why: string): Fault {
-  return fault(
-    'bad_request',
-    `the session token ${why}: send the latest one that a reply gave, or leave it out to begin a new session`
-  )
+  return fault('bad_request', `the session token ${why}: send the token from the latest reply, or omit it to start a new session`)
 }

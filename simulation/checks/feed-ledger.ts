@@ -50,7 +50,7 @@ export class FeedLedger {
     const after = decodeSiblings(change.siblings)
     const how = relation(before, after)
     if (how === 'before' || how === 'concurrent' || (how === 'equal' && change.op !== last.op)) return
-    const text = `a consumer got ${siblingsText(after)} of ${keyText(change.key)} after ${siblingsText(before)}, without a mark`
+    const text = `a consumer got ${siblingsText(after)} of ${keyText(change.key)} after ${siblingsText(before)}, without marking it as repeated`
     this.#report(change.key, text)
   }
 }

@@ -11,10 +11,11 @@ export function checkOwed(cluster: SimulatedCluster, living: readonly string[], 
   const wrong: string[] = []
   for (const name of living) {
     const { isBalanced, pending, onDisk, figures } = ledgerOf(cluster, name, terms)
-    if (!isBalanced) wrong.push(`what ${name} owes does not add up: ${figures}`)
+    if (!isBalanced) wrong.push(`the count of writes that ${name} owes to other datacenters does not add up: ${figures}`)
     if (onDisk !== pending)
       wrong.push(`the disk of ${name} holds ${onDisk} records of owed writes, but its ledger says ${figures}`)
-    if (isAllDelivered && onDisk > 0) wrong.push(`${name} still owes ${onDisk} keys, and all datacenters are there: ${figures}`)
+    if (isAllDelivered && onDisk > 0)
+      wrong.push(`${name} still owes ${onDisk} keys, although all datacenters are reachable: ${figures}`)
   }
   return wrong
 }

@@ -51,7 +51,7 @@ export function disagreements(cluster: SimulatedCluster, views: readonly RingVie
       if (isCorrupt) return `${name} a corrupt record`
       return `${name} ${bytes === undefined ? 'nothing' : siblingsText(decodeSiblings(bytes))}`
     })
-    found.push({ key, text: `the owners of ${keyText(key)} hold different things: ${held.join('; ')}` })
+    found.push({ key, text: `the owners of ${keyText(key)} hold different records: ${held.join('; ')}` })
   }
   return found
 }

@@ -9,11 +9,11 @@ export function checkRings(views: RingViews, living: readonly string[]): string[
   const wrong: string[] = []
   const [first = ''] = living
   const reference = views.get(first)
-  if (reference === undefined) return [`${first} does not tell its ring`]
+  if (reference === undefined) return [`${first} does not report its ring`]
   for (const name of living) {
     const view = views.get(name)
     if (view === undefined) {
-      wrong.push(`${name} does not tell its ring`)
+      wrong.push(`${name} does not report its ring`)
       continue
     }
     if (view.epoch !== reference.epoch) wrong.push(`${name} has ring ${view.epoch}, ${first} has ${reference.epoch}`)
@@ -26,8 +26,8 @@ export function checkRings(views: RingViews, living: readonly string[]): string[
       else if (seen.isWaiting === true) {
         // The plan with its join was aborted, or never committed.
         if (reference.owners.some(own => own.includes(reference.hosts.findIndex(host => host.name === other))))
-          wrong.push(`${other} waits, and owns something`)
-      } else if (seen.state !== 'up') wrong.push(`${name} takes ${other} for ${seen.state}, and it is up`)
+          wrong.push(`${other} is waiting to join, but owns partitions`)
+      } else if (seen.state !== 'up') wrong.push(`${name} considers ${other} ${seen.state}, but it is up`)
     }
     const size = Math.min(view.replicas, view.hosts.filter(({ isWaiting }) => isWaiting !== true).length)
     const short = view.owners.findIndex(list => new Set(list).size !== list.length || list.length < Math.min(size, living.length))

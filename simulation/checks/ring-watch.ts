@@ -115,7 +115,7 @@ export class RingWatch {
   #checkMembers(before: readonly HostView[], { self, view }: Voter): void {
     for (const { uid } of before) if (view.hosts.every(host => host.uid !== uid)) this.#gone.add(`${self.uid} ${uid}`)
     const back = view.hosts.find(({ uid }) => this.#gone.has(`${self.uid} ${uid}`))
-    if (back !== undefined) this.#report('I16', `${back.name} was gone, and is a member again at ${self.name}`)
+    if (back !== undefined) this.#report('I16', `${back.name} was removed, but is a member again at ${self.name}`)
   }
 
   #checkPrepared({ self, view, present }: Voter): void {

@@ -54,7 +54,7 @@ function checkDefeatsOf(
     const isRival = (other: WriteEvent): boolean =>
       other !== event && other.fate !== 'refused' && other.begunMs <= endedMs && (ancestors & bitOf(other)) === 0n
     if (events.some(isRival) || !times.holds(begunMs, endedMs)) continue
-    const text = `${nameOf(event)} of ${keyText(key)} was refused (${code}), and no other write had changed the key`
+    const text = `${nameOf(event)} of ${keyText(key)} was refused (${code}), although no other write had changed the key`
     check.report(oneWinner, key, text, endedMs)
   }
 }

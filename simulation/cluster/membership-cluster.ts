@@ -146,7 +146,7 @@ export class MembershipCluster {
 
   start(name: string): void {
     const host = this.host(name)
-    if (host.running !== undefined) throw new Error(`${name} runs already`)
+    if (host.running !== undefined) throw new Error(`${name} is already running`)
     host.lives++
     host.isAside = false
     const address = threadAddressOf(name, 'system')

@@ -374,7 +374,7 @@ export class SimulatedCluster {
   /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
   restore(name: string, snapshot: MachineSnapshot): void {
     const machine = this.machine(name)
-    if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
+    if (machine.isRunning) throw new Error(`${name} is running: kill it before its disk is restored`)
     machine.disk.restore(snapshot.disk)
     const { saved, uid, identity, runs, witnessed } = snapshot
     Object.assign(machine, { saved, uid, identity, runs, witnessed })
@@ -390,7 +390,7 @@ export class SimulatedCluster {
   /** Replaces the disk by an empty one, which makes the host of this name a new host. It must not be running. */
   wipe(name: string): void {
     const machine = this.machine(name)
-    if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is taken away`)
+    if (machine.isRunning) throw new Error(`${name} is running: kill it before its disk is taken away`)
     machine.disk.wipe()
     machine.saved = undefined
     machine.identity = undefined

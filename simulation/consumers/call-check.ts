@@ -71,7 +71,8 @@ export class CallCheck {
     const holder = earlier.find(
       each => each.end === undefined && isHeld(each) && call.begunMs - each.begunMs < plan.handlerTimeoutMs - transitMs
     )
-    if (holder !== undefined) this.#report(promised.order, call, `, while a call within its time runs: ${callText(holder)}`)
+    if (holder !== undefined)
+      this.#report(promised.order, call, `, while another call that has not timed out is running: ${callText(holder)}`)
   }
 
   /** A group keeps the order of a key even while its consumers are cut off. */

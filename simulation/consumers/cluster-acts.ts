@@ -94,7 +94,7 @@ export class ClusterActs {
     const hosts = this.#some(true)
     for (const host of hosts) this.stop(host)
     for (const host of hosts) world.cluster.restore(host, snapshots.get(host)!)
-    world.say('all hosts are put back')
+    world.say('all hosts are restored from their snapshots')
     world.replicasLostUntilMs = Number.POSITIVE_INFINITY
     await this.#startLater(hosts)
   }
@@ -187,7 +187,7 @@ export class ClusterActs {
   }
 
   #healNetwork(): void {
-    this.#begin('the network is whole')
+    this.#begin('the network is healed')
     this.#world.cluster.network.heal()
   }
 

@@ -207,7 +207,11 @@ class ConsumerRun {
     for (const check of this.#checks) check.checkCopy(bucket)
     let behind: string[] = []
     if (!(await world.until(async () => (behind = await this.#groupsBehind()).length === 0, silenceMsMax, groupsEveryMs)))
-      world.report(promised.behind, undefined, `all is quiet, but not for ${behind.join(', ')}`)
+      world.report(
+        promised.behind,
+        undefined,
+        `the writes have ended, but these consumers have not caught up: ${behind.join(', ')}`
+      )
   }
 
   /** The versions of every key that was ever written, from all its replicas. */

@@ -59,7 +59,7 @@ export class FallbackProof {
       this.#world.report(
         'I5',
         key,
-        `${keyText(key)}: ${machine.name} stands in with ${recordText(record)}, which claims a write that it has not seen`
+        `${keyText(key)}: ${machine.name} is a fallback and stores ${recordText(record)}, which claims a write that it has not seen`
       )
     if (fresh !== undefined) minted.push(fresh)
     hints.set(hintKey, context)

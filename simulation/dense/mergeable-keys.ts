@@ -141,7 +141,7 @@ export class MergeableKeys extends UnvotedKeys {
       for (let each = 0; each < (this.#mayCountAgain(write) ? Math.min(times, 1) : times); each++) ids.push(write.event.id)
     }
     if (rest !== 0 || count < 0)
-      this.world.report('I8', key, `${keyText(key)} counts ${count}, which is no sum of its increments`)
+      this.world.report('I8', key, `${keyText(key)} counts ${count}, which is not a sum of its increments`)
     return ids
   }
 

@@ -71,7 +71,7 @@ export class FaultInjector {
   /** Ends all faults of links, disks and clocks, and starts all hosts. */
   heal(): void {
     const cluster = this.#cluster
-    this.#log('all is healed')
+    this.#log('all faults are healed')
     cluster.network.heal()
     this.#cuts.clear()
     this.#down.clear()

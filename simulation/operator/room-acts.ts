@@ -121,7 +121,7 @@ class ShortMove {
     const after = await this.#outline()
     if (after !== before) ports.check.report('I57', undefined, `${ready.text} was refused, but changed ${before} to ${after}`)
     if (!isWritable && this.#parts.shortage !== 'above')
-      ports.check.report('I57', undefined, `${ready.text} was refused, and yet writes have no room any more`)
+      ports.check.report('I57', undefined, `${ready.text} was refused, but there is no longer any free space for writes`)
     // A refused plan stays staged, and its preview names the disks. Other refusals ask for larger disks in general.
     const { plan } = await site.admin(at, 'plan', {})
     const named = plan !== null && 'disks' in plan ? plan.disks?.filter(({ fits }) => !fits).map(({ host }) => host) : undefined
@@ -150,15 +150,18 @@ class ShortMove {
     const { site, ports } = operator
     const way = new WayBack(site, ports.say)
     let shortPolls = 0
-    return this.#probeUntil(`${ready.text} neither ends nor says that it lacks room`, async ({ isWritable, reasons }) => {
-      const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0)
-      const { plan } = await insist(site, 'plan', () => site.admin(at, 'plan', { brief: true }))
-      const obstacle = plan === null ? await way.obstacle() : `the plan is ${plan.state}: ${plan.waits_for.join(', ')}`
-      // While a move goes on, some disks may be above their marks.
-      const isStuck = lacking.some(({ code }) => code !== 'no_room' || obstacle === undefined)
-      if (isStuck && ++shortPolls === pollsShort) return lacking
-      return obstacle ?? (isWritable && lacking.length === 0 ? [] : 'writes have no room')
-    })
+    return this.#probeUntil(
+      `${ready.text} neither ends nor reports that it lacks disk space`,
+      async ({ isWritable, reasons }) => {
+        const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0)
+        const { plan } = await insist(site, 'plan', () => site.admin(at, 'plan', { brief: true }))
+        const obstacle = plan === null ? await way.obstacle() : `the plan is ${plan.state}: ${plan.waits_for.join(', ')}`
+        // While a move goes on, some disks may be above their marks.
+        const isStuck = lacking.some(({ code }) => code !== 'no_room' || obstacle === undefined)
+        if (isStuck && ++shortPolls === pollsShort) return lacking
+        return obstacle ?? (isWritable && lacking.length === 0 ? [] : 'there is no free space for writes')
+      }
+    )
   }
 
   /** Takes any remedy that the reasons offer at first, and then enlarges the disks that they name. */
@@ -187,7 +190,7 @@ class ShortMove {
     // A host erases what it has fetched only once all owners have confirmed their copies, which a dead one cannot do.
     const hasDeadOwner = site.cluster.present.some(({ name }) => site.lost.has(name))
     const needsRoom = hasDeadOwner || shortage === 'shrinks' || shortage === 'above'
-    await this.#probeUntil(`${ready.text} was taken back, but room is still lacking`, async ({ isWritable, reasons }) => {
+    await this.#probeUntil(`${ready.text} was taken back, but disk space is still lacking`, async ({ isWritable, reasons }) => {
       const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0 && !(needsRoom && reason.code === 'no_room'))
       return lacking[0]?.detail ?? (isWritable || needsRoom ? [] : 'writes are refused')
     })
@@ -226,7 +229,11 @@ class ShortMove {
     const after = await this.#holdings()
     const gainer = short.find(host => move === 'n' || (after.get(host) ?? 0) > (before.get(host) ?? 0))
     if (gainer !== undefined)
-      operator.ports.check.report('I57', undefined, `${ready.text} has begun, although ${gainer} has no room for a partition`)
+      operator.ports.check.report(
+        'I57',
+        undefined,
+        `${ready.text} has begun, although ${gainer} has no free space for a partition`
+      )
   }
 
   /** The number of partitions of each host, once the ring's present change is over. */

@@ -85,7 +85,8 @@ class OutageRun {
     await settle(world, load.program)
     load.end()
     await working
-    if (obstacle === 'none' && load.refused > 0) world.report('I60', undefined, `${load.refused} writes were refused for room`)
+    if (obstacle === 'none' && load.refused > 0)
+      world.report('I60', undefined, `${load.refused} writes were refused for lack of disk space`)
     await this.#checkEnd()
   }
 
@@ -127,7 +128,7 @@ class OutageRun {
   #takeAway(): void {
     const { cluster } = this.#world
     const { absent, how } = this.#scenario
-    this.#world.say(`${absent} goes away: ${how}`)
+    this.#world.say(`${absent} becomes unavailable: ${how}`)
     if (how === 'pause') cluster.host(absent).pause()
     else if (how !== 'cut') cluster.kill(absent, how === 'power')
     else
@@ -151,10 +152,10 @@ class OutageRun {
   }
 
   async #serveAsTwo(): Promise<void> {
-    await this.#await('the absent host is not out', () => this.#isOut)
+    await this.#await('the absent host has not been removed', () => this.#isOut)
     this.#world.say('two hosts remain')
     const enough = this.#load.sessions + this.#scenario.diskBytes / sessionBytes
-    await this.#await('two hosts have not taken a disk’s size', () => this.#load.sessions >= enough)
+    await this.#await('the two hosts have not accepted enough writes to fill a disk', () => this.#load.sessions >= enough)
   }
 
   #bringBack(): void {

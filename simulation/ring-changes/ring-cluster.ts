@@ -254,7 +254,7 @@ export class RingCluster {
       if (odd !== undefined)
         return `at ${name}, ${odd.name} is ${odd.state}${odd.seen === view.epoch ? '' : ' with another ring'}`
       if (view.hosts.length !== running.length || !running.every(({ uid }) => view.hosts.some(host => host.uid === uid)))
-        return `${name} has other members than those that run`
+        return `${name} lists members other than the running hosts`
       const busy = saved.members.find(row => !isGone(row.state) && announcementsOf(row) !== '')
       if (busy !== undefined) return `at ${name}, ${busy.name} still announces ${announcementsOf(busy)}`
       if (saved.promised !== undefined) return `${name} still keeps a promise`

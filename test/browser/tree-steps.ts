@@ -45,7 +45,7 @@ export const treeSteps: Steps = {
       await page.getByRole('button', { name: 'Watch for 10 s' }).click()
       await page.getByRole('button', { name: /s more/ }).waitFor()
       await page.getByRole('button', { name: 'Suspend for 10 s' }).click()
-      await page.getByRole('dialog').getByText('until others stand in for it').waitFor()
+      await page.getByRole('dialog').getByText('until fallbacks take over').waitFor()
       await page.getByRole('dialog').getByRole('button', { name: 'Suspend for 10 s' }).click()
       await page.getByText('suspended', { exact: true }).waitFor()
       await page.getByRole('button', { name: 'Restart' }).click()

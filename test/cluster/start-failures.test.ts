@@ -178,14 +178,14 @@ t.test('directories that are foreign, copied or put back → the first two stop 
 
   const [, alone] = await Promise.all([start(a.port, a.words), start(b.port, b.words)])
   await stop(alone)
-  await refused(b.words, /host b ended: its data is that of a cluster of its own .* start it without join/)
+  await refused(b.words, /host b ended: its data belongs to one cluster .* start it without join/)
   await refused((await hostWords(copy('a', 'twin'))).words, /cannot start: a host named a is already running at 127/)
 
   rmSync(join(folder, 'b'), { recursive: true })
   await stop(await start(b.port, joining(b.words)))
   copy('b', 'snapshot')
   const original = await start(b.port, joining(b.words))
-  await refused((await hostWords(copy('b', 'twin'), 'b')).words, /host b ended: its data directory is a copy of that of b/)
+  await refused((await hostWords(copy('b', 'twin'), 'b')).words, /host b ended: its data directory was copied from b/)
   await put('before')
   await stop(original)
   t.notMatch(original.err, /old copy/)

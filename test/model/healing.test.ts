@@ -40,7 +40,7 @@ t.test('healing: settings differ, or it is postponed → the longest wait applie
 
 t.test('healing: the hosts that are away may have the only copy → blocked', async t => {
   t.match(judged([down, {}, {}, {}, newcomer], { replicaCounts: [3, 1] }), 'n = 1')
-  t.match(judged([down, {}, newcomer], { replicaCounts: [2] }), 'no majority')
+  t.match(judged([down, {}, newcomer], { replicaCounts: [2] }), 'not a majority')
   t.match(judged([down, { ...down, standing: 'drained' }, {}, {}, {}]), '2 hosts are down')
   t.match(judged([down, { state: 'suspect' }, {}, {}, {}]), 'waiting to hear from h2')
   t.equal(judged([down, {}, {}], { replicaCounts: [2] }), 'h2: remove h1 in 60')
@@ -48,17 +48,20 @@ t.test('healing: the hosts that are away may have the only copy → blocked', as
 
 t.test('healing: the last host of a zone → only by a newcomer of that zone, unless n zones remain', async t => {
   t.equal(judged([...inZones('abc'), { ...newcomer, zone: 'b' }, { ...newcomer, zone: 'a' }]), 'h2: replace h5 in 60')
-  t.match(judged([...inZones('abbcc'), { ...newcomer, zone: 'b' }]), 'whole zone is away')
+  t.match(judged([...inZones('abbcc'), { ...newcomer, zone: 'b' }]), 'whole zone is down')
   t.equal(judged(inZones('abcd')), 'h2: remove h1 in 60')
 })
 
 t.test('healing: disks → each host that gains data needs room for it', async t => {
   t.equal(judged([down, disk(400), disk(400), disk(400)]), 'h2: remove h1 in 60')
-  t.match(judged([down, disk(400), disk(200), disk(400)]), 'too little room on h3,')
-  t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(700) }))), 'too little room on h2,')
-  t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer that reports enough room')
+  t.match(judged([down, disk(400), disk(200), disk(400)]), 'not enough free space on h3,')
+  t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(700) }))), 'not enough free space on h2,')
+  t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer that reports enough free space')
   t.equal(judged([down, disk(0), disk(0), newcomer]), 'h2: replace h4 in 60')
-  t.match(judged([down, disk(0), disk(0), newcomer], { downMs: new Map([[1, 100]]) }), 'no newcomer that reports enough room')
+  t.match(
+    judged([down, disk(0), disk(0), newcomer], { downMs: new Map([[1, 100]]) }),
+    'no newcomer that reports enough free space'
+  )
   t.equal(judged([down, disk(0), disk(0), { ...newcomer, ...disk(1_000) }]), 'h2: replace h4 in 60')
 })
 
@@ -86,7 +89,7 @@ t.test(
       for (const { name } of hosts.slice(1))
         t.equal(
           judged(withShort(name), { shape: options })?.split(', and')[0],
-          gainOf(name) === 0 ? 'h2: remove h1 in 60' : `there is too little room on ${name}`
+          gainOf(name) === 0 ? 'h2: remove h1 in 60' : `there is not enough free space on ${name}`
         )
     }
   }
@@ -134,7 +137,10 @@ const absent = { ...willing(600, 1_000), ...down }
 const filling = willing(1_101, 500)
 
 t.test('healToTwo: a survivor has grown by more than its room, or has none → the host is removed when it is due', async t => {
-  t.match(judged([absent, willing(1_100, 500), willing(1_100, 500)]), /too few.*healToTwo acts once a disk has grown/)
+  t.match(
+    judged([absent, willing(1_100, 500), willing(1_100, 500)]),
+    /too few.*healToTwo takes effect only when a disk is full, or has grown/
+  )
   t.equal(judged([absent, willing(1_101, 9_000), filling]), 'h2: remove h1 in 60')
   t.equal(judged([absent, willing(500, 9_000), willing(500, 0)]), 'h2: remove h1 in 60')
   t.equal(judged([{ ...disk(1_000), version, ...down }, filling, filling]), 'h2: remove h1 in 60', 'the absent host has it off')
@@ -143,7 +149,7 @@ t.test('healToTwo: a survivor has grown by more than its room, or has none → t
 })
 
 t.test('healToTwo: the size in the absent host’s row is outdated → only growth in this outage counts', async t => {
-  const waits = /healToTwo acts once a disk has grown/
+  const waits = /healToTwo takes effect only when a disk is full, or has grown/
   fits(t, judged([{ ...willing(0, 1_000), ...down }, willing(600, 500), willing(600, 500)]), waits)
   t.equal(judged([{ ...willing(9_000, 1_000), ...down }, filling, filling]), 'h2: remove h1 in 60')
   fits(t, judged([absent, filling, filling], { outage: undefined }), waits)
@@ -161,7 +167,7 @@ t.test('healToTwo: disks fill, but something rules two hosts out → blocked, wi
   const earlier = versionWithRange('0.8.0', { least: 3, most: 22 })
   const cases: readonly [readonly Row[], Partial<HealingFacts>, RegExp][] = [
     [[absent, filling, { ...disk(0), version }], {}, /healToTwo is off on h3$/],
-    [[absent, filling, { ...disk(0), version: earlier }], {}, /the release on h3 does not know healToTwo$/],
+    [[absent, filling, { ...disk(0), version: earlier }], {}, /the release on h3 does not support healToTwo$/],
     [three, { writeQuorums: new Map([[1, 'fast']]) }, /the bucket fast has w = 1: acknowledged writes could be lost$/],
     [three, { writeQuorums: new Map([[3, 'safe']]) }, /the bucket safe has w = 3: writes would get only two copies$/],
     [[{ ...willing(600, 1_000, 1), ...down }, filling, filling], {}, /h1 has writeQuorum 1/],
@@ -170,7 +176,7 @@ t.test('healToTwo: disks fill, but something rules two hosts out → blocked, wi
     [three, { replicaCounts: [3, 1] }, /n = 1/],
     [three, { replicaCounts: [3, 4] }, /only to three hosts with three replicas$/],
     [[...three, filling], { replicaCounts: [3, 4] }, /^3 hosts are too few for 4 replicas, and zone \w+ has no newcomer$/],
-    [[absent, filling], {}, /no majority/]
+    [[absent, filling], {}, /not a majority/]
   ]
   for (const [rows, facts, why] of cases) fits(t, judged(rows, facts), why)
 })

@@ -62,7 +62,9 @@ t.test('one winner: a write is refused, but no other write has changed the key �
   const { begin, settle, violations } = race()
   settle('acknowledged', begin(''))
   settle('refused', begin('a1', [0]))
-  fits(t, violations(), [/^one winner: put 1 of .* was refused \(precondition_failed\), and no other write had changed the key$/])
+  fits(t, violations(), [
+    /^one winner: put 1 of .* was refused \(precondition_failed\), although no other write had changed the key$/
+  ])
 })
 
 t.test('one winner: two writes win while a link is cut, or soon afterwards → allowed; later → found', async t => {

@@ -7,7 +7,10 @@ const burstGapMs = 10_000
 
 /** Every release retries after this code, which helps if the write was younger than it seemed. */
 const tooLate = Object.freeze(
-  fault('overloaded', 'the write was held up for too long, so it was not begun: try again', { outcome: 'refused', isLate: true })
+  fault('overloaded', 'the write was delayed for too long, so it was not started: try again', {
+    outcome: 'refused',
+    isLate: true
+  })
 )
 
 /** Refuses writes whose caller has stopped waiting. They would replace what was written since. */
@@ -24,7 +27,7 @@ export class LateWrites {
     if (nowMs < deadlineMs) return undefined
     this.#refused.add()
     if (nowMs - this.#lastMs > burstGapMs)
-      log.warn({ lateMs: Math.round(nowMs - deadlineMs) }, 'writes have arrived after their timeout, and are refused')
+      log.warn({ lateMs: Math.round(nowMs - deadlineMs) }, 'writes arrived after their timeout had passed, and were refused')
     this.#lastMs = nowMs
     return tooLate
   }

@@ -37,7 +37,7 @@ export function roomFault(
   const answered = owners.length - full.length
   if (full.length > 0 && answered < needed) {
     const detail =
-      `too few owners of the key have room for new values: ${answered} of ${owners.length}, with ${needed} needed. Above the ` +
+      `too few owners of the key have free space for new values: ${answered} of ${owners.length}, with ${needed} needed. These hosts are above the ` +
       `high-water mark of their disks (storage.highWater): ${named(full)}. ` +
       (outageAdvice(state.ring!.view) ?? 'Free space there, delete keys, or add hosts')
     return fault('storage_full', detail, { needed, answered, outcome: 'refused' })
@@ -46,7 +46,7 @@ export function roomFault(
   const blocking = all.filter(host => diskOf(host).blocksPuts)
   if (blocking.length > 0) {
     const detail =
-      `every owner of the key stores a new value, and there is no room for it on ${named(blocking)}. ` +
+      `a new value must be stored on every owner of the key, but there is not enough free space on ${named(blocking)}. ` +
       (outageAdvice(state.ring!.view) ??
         'Delete keys, enlarge that disk, add hosts, or move data off it with carillon weight or carillon replace')
     return fault('storage_full', detail, { needed: all.length, answered: all.length - blocking.length, outcome: 'refused' })
@@ -62,7 +62,7 @@ function outageAdvice(view: RingView): string | undefined {
   const down = downNamesOf(view)
   if (down.length === 0) return undefined
   const [is, it] = down.length === 1 ? ['is', 'it'] : ['are', 'them']
-  return `Nothing expired or deleted is erased while ${down.join(', ')} ${is} down: start ${it}, or run carillon doctor for other ways`
+  return `Expired and deleted data is not erased while ${down.join(', ')} ${is} down: start ${it}, or run carillon doctor for other options`
 }
 
 /** The reachable owners in the other datacenters. */

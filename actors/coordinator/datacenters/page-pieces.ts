@@ -53,10 +53,7 @@ export class PageAssembler {
   #bytes = 0
 
   constructor(metrics: Metrics) {
-    this.#dropped = metrics.counter(
-      'shipments_incomplete_total',
-      'Large writes of other datacenters of which only a part arrived'
-    )
+    this.#dropped = metrics.counter('shipments_incomplete_total', 'Large writes from other datacenters that arrived only in part')
   }
 
   /**

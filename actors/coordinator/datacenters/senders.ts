@@ -53,14 +53,14 @@ export class Senders {
     const sum = (figureOf: (sender: Sender) => number) => () =>
       [...this.#senders.values()].reduce((total, sender) => total + figureOf(sender), 0)
     const [keys, bytes] = [sum(sender => sender.keysInFlight), sum(({ window }) => Math.round(window.bytes))]
-    metrics.observe('shipments_in_flight', 'Writes on their way to other datacenters', keys)
+    metrics.observe('shipments_in_flight', 'Writes in flight to other datacenters', keys)
     const refused = sum(sender => sender.refusedRanges)
     metrics.observe(
       'owed_refused_ranges',
       'Parts of buckets, one in each partition, that another datacenter cannot store',
       refused
     )
-    metrics.observe('owed_window_bytes', 'Bytes that may be on their way to other datacenters', bytes)
+    metrics.observe('owed_window_bytes', 'Limit on the bytes in flight to other datacenters', bytes)
   }
 
   /** Tags of the datacenters for which a minting vnode records an owed write; undefined if there are none. */
@@ -190,7 +190,7 @@ export class Senders {
       removed.dropped += found.length
       notes.read(true, context)
       if (notes.isScanning || removed.dropped === 0) return true
-      context.log.warn({ dc, keys: removed.dropped }, 'dropped the writes owed to a removed datacenter')
+      context.log.warn({ dc, keys: removed.dropped }, 'dropped the pending writes for a removed datacenter')
       removed.dropped = 0
       return true
     }

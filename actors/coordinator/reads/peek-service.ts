@@ -17,9 +17,11 @@ const ringChanged = Object.freeze(
   })
 )
 const needsRepair = Object.freeze(
-  fault('unavailable', 'an owner was away recently and may need repair: ask a coordinator', { outcome: 'refused' })
+  fault('unavailable', 'an owner was unreachable recently and may need repair: ask a coordinator', { outcome: 'refused' })
 )
-const isMoving = Object.freeze(fault('unavailable', 'the key is getting other owners: ask a coordinator', { outcome: 'refused' }))
+const isMoving = Object.freeze(
+  fault('unavailable', 'the key is moving to other owners: ask a coordinator', { outcome: 'refused' })
+)
 const needsVote = Object.freeze(
   fault('unavailable', 'the bucket is consistent, so the owners have to vote: ask the first of them', {
     outcome: 'refused',

@@ -46,7 +46,7 @@ export class BucketRequests {
   }
 
   #counterOf(bucket: string): Counter {
-    const help = 'Requests that this host served, by bucket; _others are all buckets without a count of their own'
+    const help = 'Requests that this host served, by bucket; _others covers all buckets that are not counted separately'
     return this.#metrics.counter('bucket_requests_total', help, { bucket })
   }
 }

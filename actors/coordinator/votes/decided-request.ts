@@ -119,7 +119,8 @@ function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean,
   if (isCreate && etag !== undefined)
     return fault('key_exists', 'the key already exists: use PUT with If-Match to replace what you have read', figures)
   if (isOutdated) {
-    const detail = 'the key has changed since this context, and a consistent bucket keeps no concurrent values: read it again'
+    const detail =
+      'the key has changed since this context, and a consistent bucket does not keep concurrent values: read it again'
     return fault('precondition_failed', detail, figures)
   }
   if (request.ifMatch === '' || (etag !== undefined && (request.ifMatch === '*' || request.ifMatch === etag))) return undefined

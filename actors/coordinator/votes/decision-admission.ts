@@ -79,8 +79,8 @@ function misuseOf(
   if (request.kind === 'put' && request.contentType === mutationType && !isCount)
     return 'holds consistent values, whose only operation is {"count": n}: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)
-    return `is consistent, and decided by the hosts of datacenter ${home}: send the request there`
+    return `is consistent, and is managed by the hosts of datacenter ${home}: send the request there`
   return request.kind !== 'get' && request.options.level === 'each_quorum' && state.senders.others.length > 0
-    ? 'is consistent, so its writes wait for no other datacenter: use quorum instead of each_quorum'
+    ? 'is consistent, so its writes do not wait for other datacenters: use quorum instead of each_quorum'
     : undefined
 }

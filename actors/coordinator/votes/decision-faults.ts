@@ -20,9 +20,9 @@ function votesFault(needed: number, answered: number, { present: n, replicas }: 
   const away = replicas.filter(({ isReachable }) => !isReachable).map(({ host }) => `${host.name} (${host.state})`)
   const detail =
     `the bucket is consistent, so the request needs the votes of ${needed} of the key's ${n} owners, and ${answered} voted` +
-    (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
+    (away.length === 0 ? '' : `; unreachable: ${away.join(', ')}`) +
     (storeFault === undefined ? '' : `; an owner has failed with ${storeFault.code}`) +
-    '. Use a host that reaches most of the others, or try again'
+    '. Use a host that can reach a majority of the owners, or try again'
   return fault('quorum_unavailable', detail, { needed, answered })
 }
 
@@ -32,19 +32,19 @@ export const overtaken = fault(
 )
 export const movedAway = fault(
   'unavailable',
-  'the key has moved to other hosts during this change, which may have been made: read the key before you try again'
+  'the key has moved to other hosts during this change, which may or may not have been applied: read the key before you try again'
 )
 export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
-export const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
-export const promisedTooLate = fault('timeout', 'the owners of the key answered only after the time was up: try again')
+export const tooLate = fault('timeout', 'the request timed out while waiting behind other requests for the same key: try again')
+export const promisedTooLate = fault('timeout', 'the owners of the key answered only after the timeout: try again')
 /** Enough owners have answered, but each time another host had already started to change the key. */
 export const contentionTimeout = fault(
   'timeout',
-  'other hosts kept writing the same key until the time was up: try again, or allow more time'
+  'other hosts kept writing the same key until the request timed out: try again, or use a longer timeout'
 )
 export const ringChangeTimeout = fault(
   'timeout',
-  'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
+  'the owners of the key are changing, and the request timed out before the hosts agreed on them: try again'
 )
 for (const each of [overtaken, movedAway, damaged, tooLate, promisedTooLate, contentionTimeout, ringChangeTimeout])
   Object.freeze(each)

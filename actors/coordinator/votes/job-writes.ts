@@ -32,7 +32,7 @@ const notJson = refusal(
   `the key has jobs, so its value has to be JSON in UTF-8, nested less than ${jsonDepthMax} levels deep: send that, or delete the key with its jobs first`
 )
 const notBookkeeping = refusal(
-  'the write is marked as bookkeeping, but changes a value or adds to its jobs: send it without the mark'
+  'the write is flagged as job bookkeeping, but changes the value or adds to its jobs: send it without that flag'
 )
 
 /**

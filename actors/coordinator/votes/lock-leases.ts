@@ -91,11 +91,11 @@ export class LockLeases {
 /** Why the bucket of locks refuses a request. Completes "the bucket NAME …". */
 export function lockMisuseOf(request: StoreRequest, { view }: RingIndex): string | undefined {
   if (wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
-    return 'holds locks, and some hosts run a release without them: upgrade all hosts first'
+    return 'holds locks, and some hosts run a release that does not support them: upgrade all hosts first'
   if (request.kind === 'get') return undefined
   const isTake = request.kind === 'put' && request.mode === 'create'
   if (!isTake && (request.ifMatch === '' || request.ifMatch === '*'))
-    return 'holds locks: take one with a create, and renew or release it with the ETag of your last write'
+    return 'holds locks: acquire one with a create, and renew or release it with the ETag of your last write'
   const { lockSecondsMin: min, lockSecondsMax: max } = limits
   if (request.kind === 'delete' || (request.ttlSeconds >= min && request.ttlSeconds <= max)) return undefined
   return `holds locks, which have to expire: give a ttl from ${min} to ${max} seconds`

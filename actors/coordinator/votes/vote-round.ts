@@ -154,13 +154,13 @@ export class VoteRound implements RequestInFlight {
   #outvoted(slot: number, round: number, nowMs: number): void {
     this.#isOutvoted = true
     this.heardOf = Math.max(this.heardOf, round)
-    this.slots.failed(slot, nowMs, 'it has heard of a higher round')
+    this.slots.failed(slot, nowMs, 'it has seen a higher round')
   }
 
   #abstained(slot: number, nowMs: number): void {
     this.#isOutvoted = true
     this.hasAbstained = true
-    this.slots.failed(slot, nowMs, 'it serves another ring')
+    this.slots.failed(slot, nowMs, 'it uses a different ring')
   }
 
   #endIfDecided(state: CoordinatorState, context: CoordinatorContext): void {

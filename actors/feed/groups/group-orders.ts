@@ -25,7 +25,7 @@ const timeoutMs = 1_000
 /** The serving host stores the record before it answers. */
 const skipTimeoutMs = 5_000
 const noLag: Lag = Object.freeze({ behind: 0, behindMs: 0, startsOver: false })
-const tooEarly = fault('unavailable', 'groups are stored only once all hosts support that: complete the upgrade first')
+const tooEarly = fault('unavailable', 'groups can be stored only once all hosts support them: complete the upgrade first')
 
 /** Carries out one order of an operator. */
 export class GroupOrderRun {
@@ -138,7 +138,7 @@ export class GroupOrderRun {
     this.#consumersOf(record, ({ members }) => {
       if (members > 0) return done(fault('bad_request', `the group ${group} still has consumers (${members}): stop them first`))
       if (!failingOf(record).some(hasJustFailed)) return this.#records.remove(record, seen, done)
-      const detail = `the group ${group} has a consumer that failed at a change in the last ${leaseMs / 1_000} s: stop it first`
+      const detail = `the group ${group} has a consumer that failed to handle a change in the last ${leaseMs / 1_000} s: stop it first`
       done(fault('bad_request', detail))
     })
   }

@@ -73,8 +73,14 @@ const heldMax = 4_096
 const embedder: GroupCaller = Object.freeze({ user: '', isProven: true, mayReset: true })
 const closed = fault('unavailable', 'this host no longer serves the group: ask again')
 /** Its code is not `unavailable`, since a host that has relayed the request would then take the group over. */
-const outdated = fault('overloaded', 'this member has sent a later request: if it has not, try again in a moment')
-const crowded = fault('overloaded', `${heldMax} requests already wait for the position of the group: try again in a moment`)
+const outdated = fault(
+  'overloaded',
+  'a later request from the same group member has replaced this one: if you sent none, try again in a moment'
+)
+const crowded = fault(
+  'overloaded',
+  `${heldMax} requests are already waiting for the position of the group: try again in a moment`
+)
 
 /**
  * Serves the members of a group while it holds the group's lease, and keeps the group's record up to date. It ends as soon as

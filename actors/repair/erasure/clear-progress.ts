@@ -181,7 +181,7 @@ function shortage(
   if (missing.length === 0 || missing.length < copies) return undefined
   const names = missing.map(({ name }) => name).join(', ')
   const detail = missing.some(isReachableDirectly)
-    ? `some keys may be stored only on hosts that are away or whose disk hangs (${names}): try again when they have recovered`
-    : `some keys may be stored only on hosts that are away (${names}): start or remove them, and try again`
+    ? `some keys may be stored only on hosts that are down or whose disk hangs (${names}): try again when they have recovered`
+    : `some keys may be stored only on hosts that are down (${names}): start or remove them, and try again`
   return fault('quorum_unavailable', detail, { needed: owning.length - copies + 1, answered: owning.length - missing.length })
 }

@@ -100,9 +100,12 @@ const stepMs = 500
 const askMs = 2_000
 const roomWaitMs = 20
 
-const outOfStep = fault('unavailable', 'it does not know the present ring or properties of the bucket yet')
+const outOfStep = fault('unavailable', 'it does not know the current ring or properties of the bucket yet')
 const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is the limit`, { limit: jobsMax })
-const noRoom = fault('storage_full', 'its disk is nearly full, and its table does not keep up: free some space there')
+const noRoom = fault(
+  'storage_full',
+  'its disk is nearly full, and its table cannot keep up with the writes: free some space there'
+)
 const unanswered = fault('timeout', 'an owner did not answer in time')
 
 /**

@@ -56,7 +56,10 @@ class Eraser {
     this.waiter = new Waiter(context)
     this.#task = new Task(this.waiter)
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
-    this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
+    this.#postponed = metrics.counter(
+      'erasures_postponed_total',
+      'Times that erasing expired values was postponed because a host did not agree'
+    )
     this.#heldSeconds = heldSecondsGauge(metrics, 'expiry')
     this.#lists = resources.shared.erasable
     resources.shared.clock.read(context.wallMs(), context.now())

@@ -77,7 +77,7 @@ export class TombstoneList {
       return 'awaited'
     }
     const outcome = reply.kind === 'list-trouble' ? reply.outcome : reply
-    if (typeof outcome === 'string') return fault('unavailable', `the vnode of an owner did not take a delete (${outcome})`)
+    if (typeof outcome === 'string') return fault('unavailable', `the vnode of an owner did not accept a delete (${outcome})`)
     if (outcome.kind === 'failed') return outcome.fault
     const stored = reply.kind === 'list-done' ? reply.done : 1 << (reply.kind === 'list-trouble' ? reply.place : slot)
     const owner = slot < firstPeerSlot ? 0 : 1 + slot - firstPeerSlot

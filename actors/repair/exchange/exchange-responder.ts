@@ -42,7 +42,7 @@ const writesAtOnce = 64
 /** Limits on the busy keys that a host names: of one tree, and in one reply. The leader sends those of both hosts back. */
 const busyKeysMax = 512
 const busyBytesMax = limits.exchangeBatchBytes / 2
-const otherClasses = fault('unavailable', 'the n of a bucket has changed: try again when gossip has spread')
+const otherClasses = fault('unavailable', 'the n of a bucket has changed: retry in a few seconds')
 
 /** Serves exchanges from the vnodes of this host, whichever host leads them. Keeps no state between requests. */
 export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, undefined, SystemResources> = {
@@ -147,11 +147,11 @@ function* compareRoots(
   const peer = hostsOfAll(view).find(candidate => candidate.name === host)
   const isAcross = peer !== undefined && peer.dc !== self.dc
   if (peer === undefined || (!isAcross && view.epoch !== epoch) || classesHash(classes) !== theirs) {
-    const detail = `${host} has another ring (${epoch}, here ${view.epoch}) or other bucket properties: try again when gossip has spread`
+    const detail = `${host} has a different ring (${epoch}, but ${view.epoch} here) or different bucket properties: retry in a few seconds`
     return { kind: 'exchange-refused', fault: fault('unavailable', detail) }
   }
   if (arrival !== undefined && arrival !== arrivalOf(view.epoch, view.moving)) {
-    const detail = `${host} takes partitions over for another ring (${arrival}): try again when gossip has spread`
+    const detail = `${host} is taking over partitions for a different ring (${arrival}): retry in a few seconds`
     return { kind: 'exchange-refused', fault: fault('unavailable', detail) }
   }
   const requested = partitions === undefined ? undefined : decodeWords(partitions)

@@ -107,7 +107,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       heldSeconds: heldSecondsGauge(context.metrics, 'purge'),
       deleted: context.metrics.gauge(
         'tombstones_waiting',
-        'Deleted keys that wait for their purge, counted by their first owner'
+        'Deleted keys that are waiting to be purged, counted by their first owner'
       ),
       check: new EpochCheck(context.resources.epochs)
     }

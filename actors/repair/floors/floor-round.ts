@@ -149,7 +149,8 @@ export class FloorRound {
     const { unsettled } = yield* this.#compareOwners()
     if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) this.#task.stop(differ)
     yield* this.#flush()
-    if (counterOf(this.#seenByProbe, ownId) === 0) this.#task.stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
+    if (counterOf(this.#seenByProbe, ownId) === 0)
+      this.#task.stop(refusalBy(this.#context.host, 'it lost a write in the meantime'))
   }
 
   *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {

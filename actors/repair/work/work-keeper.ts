@@ -107,7 +107,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
     context.metrics.observe('work_running', 'Repair workers running', () => runningOf(items))
     context.metrics.observe(
       'exchange_uncompared_seconds',
-      'Longest time that a partition has gone uncompared with a reachable host',
+      'Longest time that a partition has not been compared with a reachable host',
       () => uncomparedMsOf(items.values(), context.now()) / 1_000
     )
     const each = (name: string, help: string) =>
@@ -125,7 +125,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       leases: 0,
       look: undefined,
       runs: each('work_runs_total', 'Runs of repair work that completed'),
-      losses: each('work_lost_total', 'Workers that crashed, and leases that lapsed')
+      losses: each('work_lost_total', 'Workers that crashed, and leases that expired')
     }
   },
 

@@ -76,7 +76,7 @@ export class VnodeSweeper {
     this.#budgetBytes = context.resources.settings.keyListBytes ?? limits.keyListBudget.bytesMin
     this.#purged = context.metrics.counter(
       'tombstones_purged_total',
-      'Tombstones erased after every owner had proved to know them'
+      'Tombstones erased after every owner had confirmed that it has them'
     )
   }
 

@@ -12,7 +12,7 @@ export interface ParcelPair {
   readonly digest?: number | undefined
 }
 
-export const damagedParcel = fault('unavailable', 'a parcel of records fails its checksum: send it again', { outcome: 'refused' })
+export const damagedParcel = fault('unavailable', 'a batch of records failed its checksum: send it again', { outcome: 'refused' })
 
 const checksumBytes = 4
 /** Two lengths and a digest. */

@@ -74,7 +74,7 @@ export class VnodeStrays {
     this.#sweeper = sweeper
     this.#evicted = metrics.counter(
       'strays_cleared_total',
-      'Records that this host no longer owns, forgotten because all owners hold them'
+      'Records that this host no longer owns, erased because all owners hold them'
     )
   }
 

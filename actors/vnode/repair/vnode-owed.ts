@@ -155,7 +155,7 @@ export class VnodeOwed {
         this.#isRecounting = true
         context.log.warn(
           { partition: this.#partition, code: why.code },
-          `could not write notes of writes owed to other datacenters: ${why.detail}`
+          `could not record the writes that are pending for other datacenters: ${why.detail}`
         )
         context.after(recountMs, { kind: 'owed-recount' })
       }

@@ -50,7 +50,10 @@ const recentReadsMax = 1_024
 /** A snapshot is given up once this many keys were written. */
 const snapshotKeysMax = 4_096
 const noBytes = new Uint8Array(0)
-const noSnapshot = fault('unavailable', `over ${snapshotKeysMax} keys were written meanwhile, or a write was lost: start over`)
+const noSnapshot = fault(
+  'unavailable',
+  `over ${snapshotKeysMax} keys were written in the meantime, or a write was lost: start over`
+)
 const tooManyWaiters = fault('overloaded', 'too many requests are waiting for this tree: try again later', { limit: waitersMax })
 const nothingBuilt = fault('unavailable', 'the tree is not built: ask for its roots first')
 

@@ -45,15 +45,12 @@ export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeRe
   start(_, context) {
     const { metrics, log } = context
     const { indexes } = context.resources.shared
-    const drops = metrics.counter(
-      'key_index_drops_total',
-      'Key indexes given up for lack of memory, or after a fault of the disk'
-    )
+    const drops = metrics.counter('key_index_drops_total', 'Key indexes dropped for lack of memory, or after a disk error')
     indexes.open((bucket, reason, neededBytes) => {
       drops.add()
       log.info(
         { bucket, reason, neededBytes, keyIndexBytes: indexes.bytesMax },
-        'the key index of a bucket was given up, so its short listings are slower'
+        'the key index of a bucket was dropped, so its short listings are slower'
       )
     })
     metrics.observe('key_index_bytes', 'Memory for the keys of buckets that are listed often', () => indexes.bytes)

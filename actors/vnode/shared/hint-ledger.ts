@@ -56,7 +56,7 @@ export class HintLedger {
     this.#counters = {
       created: metrics.counter(
         'hints_created_total',
-        'Hints kept for hosts that were away, including those found on disk at the start'
+        'Hints kept for hosts that were unavailable, including those found on disk at the start'
       ),
       superseded: metrics.counter(
         'hints_superseded_total',

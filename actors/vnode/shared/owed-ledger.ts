@@ -38,9 +38,12 @@ export class OwedLedger {
       ),
       superseded: metrics.counter(
         'owed_superseded_total',
-        'Such notes that were replaced by a later write of the key, had nothing left to deliver, belonged to a removed datacenter, or were counted again after a restart'
+        'Notes of pending writes that were replaced by a later write of the key, had nothing left to deliver, belonged to a removed datacenter, or were counted again after a restart'
       ),
-      delivered: metrics.counter('owed_delivered_total', 'Such notes erased because the other datacenter has the write')
+      delivered: metrics.counter(
+        'owed_delivered_total',
+        'Notes of pending writes that were erased because the other datacenter has the write'
+      )
     }
     const pending = (): number => this.figures.pending
     const endsIn = 'owed_superseded_total'

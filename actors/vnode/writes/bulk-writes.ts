@@ -48,9 +48,9 @@ export class BulkWrites {
     const endMs = Math.min(sinceMs + waitMsMax, context.deadlineMs - replyMs)
     if (context.now() >= endMs || heldWrites.bytes >= heldBytesMax) {
       context.metrics
-        .counter('bulk_writes_refused_total', 'Writes of background work that found no room in the memory table')
+        .counter('bulk_writes_refused_total', 'Writes of background work that were refused because the memory table was full')
         .add()
-      const detail = `the table of ${context.host} lags behind, and requests go first: try again later`
+      const detail = `the table of ${context.host} is lagging behind, and client requests have priority: try again later`
       refuse(message.replyTo, fault('overloaded', detail, { outcome: 'refused' }), context)
       return true
     }

@@ -39,8 +39,10 @@ export function declineVote(partition: number, key: Key, size: number, context: 
 }
 
 function decline(size: number, context: VnodeContext): Fault {
-  context.metrics.counter('values_declined_total', 'Copies, votes and hints that were not stored, to keep room for deletes').add()
-  const detail = `the disk of ${context.host} is too full for further values: run carillon doctor to see how to make room`
+  context.metrics
+    .counter('values_declined_total', 'Copies, votes and hints that were not stored, to reserve disk space for deletes')
+    .add()
+  const detail = `the disk of ${context.host} is too full for more values: run carillon doctor to see how to free space`
   return fault('storage_full', detail, { size, limit: 0, outcome: 'refused' })
 }
 

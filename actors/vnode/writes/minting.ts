@@ -169,10 +169,10 @@ function stampToExceed(held: Sibling | undefined, received: Sibling | undefined,
   return held.modifiedMs + stepOf(received.modifiedMs, mayBeFine)
 }
 
-export const timeIsUp = fault('timeout', 'the time was up before the write could begin: try again', { outcome: 'refused' })
+export const timeIsUp = fault('timeout', 'the request timed out before the write could start: try again', { outcome: 'refused' })
 const forgottenDots = fault(
   'unavailable',
-  'the key has a value from a run that this host has forgotten, so it starts a new epoch: try again',
+  'this host has lost track of a write that it made to the key earlier, and is renewing its write identity: try again',
   { outcome: 'refused' }
 )
 const unknownDots = fault(

@@ -61,12 +61,16 @@ type Draft = Extract<VnodeReply, { kind: 'minted' | 'crowded' }> | Fault
 const crowded: Draft = Object.freeze({ kind: 'crowded' })
 const beginsEpoch = fault(
   'unavailable',
-  'this host has lost a write and is starting a new epoch: try again, or use another host',
+  'this host has lost a write and is renewing its write identity: try again, or use another host',
   { outcome: 'refused' }
 )
-const readIsPurged = fault('unavailable', 'a value that this request has read was deleted and purged meanwhile: try again', {
-  outcome: 'refused'
-})
+const readIsPurged = fault(
+  'unavailable',
+  'a value that this request has read was deleted and purged in the meantime: try again',
+  {
+    outcome: 'refused'
+  }
+)
 
 /** @param isLast see `RecordStore.read` */
 export function recordIn(partition: number, key: Key, context: VnodeContext, isLast = false): Uint8Array | undefined {

@@ -102,7 +102,7 @@ function gatherCompanions(draft: Draft): void {
   regroup(draft, group)
   draft.effects.push({ kind: 'count', what: 'regrouping' })
   const hosts = draft.members.filter(each => each !== draft.self && isListed(each, group)).map(({ name }) => name)
-  draft.log('info', 'the hosts that join with this one have changed', { hosts })
+  draft.log('info', 'the set of hosts that are joining together with this one has changed', { hosts })
 }
 
 /** Drops companions that are silent or no longer want to join, and takes new ones in unless the join is about to end. */

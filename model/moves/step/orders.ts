@@ -67,12 +67,12 @@ function withdrawRemoval(draft: Draft): void {
     const plan = duePlanOf(draft)?.plan
     if (!isBack && plan?.by === 'healing' && plan.id === self.planned) return
     cancel(draft, replaces ? 'replace' : 'remove')
-    draft.log('info', `healing is withdrawn: ${isBack ? 'the host is back' : 'its plan was aborted'}`, fields)
+    draft.log('info', `healing was cancelled: ${isBack ? 'the host is back' : 'its plan was aborted'}`, fields)
   } else if (isBack) {
     cancel(draft, 'remove')
     // The replacement goes on, but its promises were made for other sources.
     if (replaces) restart(draft, 'replace')
-    draft.log('warn', 'a host that was declared dead is alive: its removal is withdrawn', fields)
+    draft.log('warn', 'a host that was declared dead is alive: its removal was cancelled', fields)
   }
 }
 
@@ -226,10 +226,11 @@ export function holdForRoom(draft: Draft, hold: RoomHold | undefined, resumes: b
   const role = roleOf(draft.self)
   if (hold !== undefined && role === 'joining') {
     cancel(draft, 'join')
-    const text = 'this host waits, since a disk has too little room for its join: enlarge that disk, or start further hosts'
+    const text =
+      'this host is waiting to join, because a disk does not have enough free space: enlarge that disk, or start more hosts'
     draft.log('warn', text, { member: draft.row(hold.uid)?.name })
   } else if (hold === undefined && resumes && role === 'waiting') {
     begin(draft, { kind: 'join' })
-    draft.log('info', 'the disks have room now, and this host joins')
+    draft.log('info', 'the disks now have enough free space, so this host is joining')
   }
 }

@@ -47,7 +47,7 @@ t.test(
     rig.run(3_000)
     resume()
     rig.run()
-    fits(t, rig.replies, [{ fault: { code: 'overloaded', outcome: 'refused', detail: /held up/ } }])
+    fits(t, rig.replies, [{ fault: { code: 'overloaded', outcome: 'refused', detail: /delayed for too long/ } }])
     t.equal(rig.store.read(0, key), undefined)
   }
 )

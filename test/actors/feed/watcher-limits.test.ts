@@ -41,9 +41,13 @@ t.test('watchers: limits of a bucket and of a client → refused with the limit 
     limits.enforce({ bucket, client }, { ofBucket, ofClient }, open, 0)
   t.equal(excess('orders', 'user shop', 3, 3), undefined)
   t.equal(excess('orders', undefined, 0, 1), undefined, 'the door has counted it')
-  fits(t, excess('orders', 'user shop', 2, 0), { code: 'rate_limited', limit: 2, detail: /^bucket orders may have 2 open feeds/ })
+  fits(t, excess('orders', 'user shop', 2, 0), {
+    code: 'rate_limited',
+    limit: 2,
+    detail: /^bucket orders is limited to 2 open feeds/
+  })
   fits(t, excess('x', 'user shop', 2, 2), { code: 'rate_limited', limit: 2, detail: /^the user shop .*\(limits\.watchers\)/ })
-  fits(t, excess('x', 'client.x', 2, 1), { detail: /^one connection may have 1 open feed at/ })
+  fits(t, excess('x', 'client.x', 2, 1), { detail: /^one connection is limited to 1 open feed at/ })
   const counted = metrics.snapshot().find(({ name }) => name === 'limits_exceeded_total')
   fits(
     t,

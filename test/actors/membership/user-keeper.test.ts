@@ -190,7 +190,7 @@ t.test('users: a host with a full disk is asked for a change → refused, and no
   rig.full.add('h1')
   rig.change('h1', add)
   rig.clock.advance(100)
-  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', outcome: 'refused', detail: /at another host/ } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', outcome: 'refused', detail: /on another host/ } }])
   rig.full.clear()
   rig.clock.advance(10_000)
   t.same([...rig.digests(), ...rig.digests(rig.passed)].filter(Boolean), [])

@@ -28,7 +28,7 @@ t.test('HTTP limits: a user at two addresses → one allowance; other users and 
     code: 'rate_limited',
     limit: 3,
     outcome: 'refused',
-    detail: /^the user shop may have 3 requests per second/
+    detail: /^the user shop is limited to 3 requests per second/
   })
   t.equal((await ask(other.headers, '10.0.0.1')).statusCode, 404)
   t.equal((await ask({ authorization: `Bearer ${clusterToken}` }, '10.0.0.1')).statusCode, 404)
@@ -56,7 +56,7 @@ t.test('HTTP limits: 2 in flight → the third is refused at once; replies make 
   const slow = ask('GET', '/slow').then(answer => answer)
   const refused = async (): Promise<boolean> => (await ask('GET', url)).statusCode === 429
   await until('the second request waits', () => arrived === 2)
-  fits(t, problemOf(await ask('GET', url)), { limit: 2, detail: /^one address may have 2 requests in flight/ })
+  fits(t, problemOf(await ask('GET', url)), { limit: 2, detail: /^one address is limited to 2 requests in flight/ })
   t.equal((await ask('GET', '/healthz')).statusCode, 200)
   left.destroy()
   await until('there is room again', async () => !(await refused()))

@@ -391,7 +391,7 @@ t.test('client door: a user is limited → its connections share one allowance, 
   t.equal(delivered.length, 2)
   send(get)
   await settled()
-  fits(t, answers.at(-1)!.message, { kind: 'refused', fault: { detail: /^the user shop may have 2 requests per second/ } })
+  fits(t, answers.at(-1)!.message, { kind: 'refused', fault: { detail: /^the user shop is limited to 2 requests per second/ } })
 })
 
 t.test('a read that is marked as bookkeeping → it needs the grant to write', async t => {

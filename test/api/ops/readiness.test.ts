@@ -103,7 +103,7 @@ t.test('readiness: a newcomer, and a host that is down → the command that fits
   const successor = (stage: 'waiting' | 'refused') => ({ state: 'joining', succession: { of: 'b', stage, text: '' } }) as const
   t.match(said({}, {}, successor('waiting')), /: it continues once c has taken that place$/)
   const planned = { pace: { isPaused: false, bytesPerSecond: 0 } }
-  t.match(said({ locksPlan: true }, planned, successor('waiting')), /: b keeps the plan, so stage it again once c has/)
+  t.match(said({ locksPlan: true }, planned, successor('waiting')), /: b manages the plan, so stage the join again once c has/)
   t.match(said({}, {}, successor('refused')), /: carillon replace b a --commit$/)
   t.match(said({}, {}, { state: 'down' }), /b, c are down: run carillon doctor$/)
   for (const b of [{ isRemoving: true }, { isReplaced: true }, { standing: 'joining' }, { state: 'suspect' }] as const)

@@ -106,7 +106,7 @@ export async function locks(t: Test, { http, raw, stores, cluster }: DoorRig): P
     const lock = await stores[0]!.lock('kept', { ttl: 600 })
     const create = { 'if-none-match': '*' }
     const wrong: [method: string, path: string, headers: Record<string, string>, detail: RegExp][] = [
-      ['PUT', '/keys/kept?ttl=5', {}, /take one with a create/],
+      ['PUT', '/keys/kept?ttl=5', {}, /acquire one with a create/],
       ['PUT', '/keys/kept?ttl=5', { 'if-match': '*' }, /ETag of your last write/],
       ['DELETE', '/keys/kept', {}, /ETag of your last write/],
       ['PUT', '/keys/other', create, /give a ttl from 0.1 to 86400/],

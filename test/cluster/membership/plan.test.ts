@@ -56,7 +56,7 @@ t.test(
     for (const [words, why] of [
       [['weight', third!.name, '0'], /weight is 0: use a number from 0\.01 to 1000/],
       [['replace', second!.name, third!.name], /host-3 is already a member/],
-      [['leave', 'host-9'], /there is no host "host-9" in this datacenter: there are host-1, host-2/],
+      [['leave', 'host-9'], /there is no host "host-9" in this datacenter: the hosts are host-1, host-2/],
       [['commit'], /nothing is staged: stage a change first/]
     ] as const) {
       const refused = await run(...words)

@@ -86,14 +86,15 @@ t.test(
     for (const words of [['commit'], ['leave', 'host-4', '--now'], ['bucket', 'set', 'files', 'n=4']]) {
       const { status, text } = await run(...words)
       t.equal(status, 1)
-      t.match(text, /too little room .* would go from \d+ % to \d+ % \(high-water mark: 95 %\).* --ignore-room/)
+      t.match(text, /do not have enough free space .* would go from \d+ % to \d+ % \(high-water mark: 95 %\).* --ignore-room/)
     }
     t.equal((await plan())?.state, 'staged')
     t.equal((await run('bucket', 'set', 'orders', 'n=4')).status, 0, 'an empty bucket needs no room')
     t.equal((await run('bucket', 'reset', 'orders')).status, 0)
 
     t.equal((await run('commit', '--ignore-room')).status, 0)
-    const waiting = async () => (await plan())?.waits_for.filter(text => text.includes('has no room')).length ?? 0
+    const waiting = async () =>
+      (await plan())?.waits_for.filter(text => text.includes('does not have enough free space')).length ?? 0
     await until('the move waits for room', async () => (t.equal(await failedDeletes(), 0), (await waiting()) >= 2), 120_000)
     t.equal(await failedDeletes(), 0)
     t.equal((await run('abort')).status, 0)
@@ -118,7 +119,7 @@ t.test(
       ...['--http-port', port(0), '--nats-port', port(350), '--route-port', port(550), '--monitor-port', port(750)],
       ...['--join', `127.0.0.1:${basePort + 551}`]
     ])
-    await newcomer.says(/a disk has too little room for its join/)
+    await newcomer.says(/is waiting to join, because a disk does not have enough free space/)
     t.equal(await failedDeletes(), 0)
     execFileSync('mount', ['-o', `remount,size=${bytes}`, disk])
     await until('sets work', async () => (await failedSets()) === 0, 180_000)

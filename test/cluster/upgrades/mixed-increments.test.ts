@@ -21,7 +21,7 @@ import { buildOf, libraryOf, unlessInHistory } from './earlier-build.ts'
 const withoutCounts = '42eca5dd'
 const timeoutMs = 30_000
 const buckets = ['plain', 'consistent'] as const
-const tooNew = /no increment of plain numbers: upgrade all hosts first/
+const tooNew = /cannot increment plain numbers: upgrade all hosts first/
 const operation = '{"count":1}'
 
 async function startHosts(t: Test, count: number, program: string): Promise<TargetCluster> {

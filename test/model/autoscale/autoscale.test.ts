@@ -218,7 +218,7 @@ t.test('autoscaler: a requested host never starts → it waits, gives up, and ma
   const look = (memory: AutoscaleMemory, atMs: number) => decide(settings, memory, { atMs, hosts, needed: 3, isMoving: false })
   const asked = look({ ...ready, growing: 2 }, 1_000)
   t.same(asked.memory.wanted, { hosts: 6, from: 3, untilMs: 301_000 })
-  t.match(look(asked.memory, 100_000).why, /waiting for 6 hosts, there are 3/)
+  t.match(look(asked.memory, 100_000).why, /waiting for 6 hosts, but there are only 3/)
   const late = look(asked.memory, 301_000)
   t.match(late.why, /6 hosts did not start in time/)
   t.equal(look({ ...late.memory, growing: 5 }, 302_000).step, 'hold')

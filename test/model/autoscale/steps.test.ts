@@ -209,7 +209,10 @@ t.test('autoscaler: free pages, other files or records that were given away fill
     loadOf({ diskUsedBytes: 80, files: { data_bytes: bytes, data_free_bytes: free } })
   t.equal(new Scaled('...').look(withFiles(80, 0)).step, 'grow')
   fits(t, new Scaled('...').look(withFiles(80, 45)), { step: 'hold', pressure: 0.5 })
-  fits(t, new Scaled('...').look(withFiles(5, 0)), { step: 'hold', why: /^other files than its data fill the disk of h1/ })
+  fits(t, new Scaled('...').look(withFiles(5, 0)), {
+    step: 'hold',
+    why: /^the disk of h1 is filled by files other than its data/
+  })
   fits(t, Object.assign(new Scaled('...'), { isEvicting: true }).look(withFiles(80, 0)), { step: 'hold', why: /still deleting/ })
 })
 

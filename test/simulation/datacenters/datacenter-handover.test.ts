@@ -159,7 +159,7 @@ t.test('removal: three datacenters, the buckets were left without a home → a r
   await rejectsWith(t, rig.remove(), { code: 'not_found' })
   rig.run(1_000)
   t.same(rig.client.values('h2', seat), ['sold'])
-  fits(t, rig.client.put('h3', seat, 'twice'), { fault: { detail: /decided by the hosts of datacenter dc2/ } })
+  fits(t, rig.client.put('h3', seat, 'twice'), { fault: { detail: /managed by the hosts of datacenter dc2/ } })
   let cleared = await rig.clear()
   while (cleared.cursor !== null) cleared = await rig.clear(cleared.cursor)
   fits(t, cleared, { deleted: seats.length })

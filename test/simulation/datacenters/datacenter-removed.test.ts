@@ -78,7 +78,7 @@ t.test(
       'nothing is purged while dc2 is a member'
     )
     t.equal(removal.order('h2', { what: 'stage', change: { kind: 'weight', host: 'h3', weight: 2 } }), '')
-    t.match(removal.remove('h1', 'dc2'), /datacenter dc1 has a plan, kept by h2/)
+    t.match(removal.remove('h1', 'dc2'), /datacenter dc1 has a plan, managed by h2/)
     t.equal(removal.order('h2', { what: 'abort' }), '')
     t.equal(removal.remove('h1', 'dc2'), '')
     t.match(removal.remove('h1', 'dc2'), /there is no datacenter "dc2": there is no other/)

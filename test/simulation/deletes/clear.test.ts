@@ -121,7 +121,7 @@ t.test('I34: a host dies, unnoticed at first → the clear succeeds, and the hos
   cluster.kill('h3', false)
   t.type(clear(cluster, 'b'), 'number')
   t.equal(clear(cluster, 'votes'), 5)
-  t.match(clear(cluster, 'single'), /only on hosts that are away \(h3\)/)
+  t.match(clear(cluster, 'single'), /only on hosts that are down \(h3\)/)
   t.match(clear(cluster, 'votes', 'h1', true), /only while all hosts are up: wait for h3/)
   client.put('h2', keys[0]!, 'new')
   cluster.start('h3')

@@ -43,7 +43,7 @@ t.test('feeds: a position, then changes while no host of the feed is there → a
 t.test('feeds: the bucket allows one watcher → a second is refused while the first is there, which may go on', async t => {
   const { cluster } = servingCluster({ seed: 3, hosts: 1, partitions: 8, defaults: { watchers: 1 } })
   const first = pull(cluster, 'h1', '', 100)
-  throwsWith(t, () => pull(cluster, 'h1', '', 100), { message: /rate_limited.*bucket b may have 1 open feed at this host/ })
+  throwsWith(t, () => pull(cluster, 'h1', '', 100), { message: /rate_limited.*bucket b is limited to 1 open feed at this host/ })
   const next = pull(cluster, 'h1', first.position, 100)
   cluster.clock.run(cluster.clock.now() + 6_000)
   t.ok(pull(cluster, 'h1', '', 100).position)

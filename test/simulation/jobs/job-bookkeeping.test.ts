@@ -72,7 +72,7 @@ play("a program's write has the mark → it passes no limit", async (t, { proces
   await rejectsWith(t, put('t', large, '', true, 'other'), { code: 'too_large' })
   await fillDisks()
   await rejectsWith(t, put('t', record, '', true, 'other'), { code: 'storage_full' })
-  const refused = { message: /marked as bookkeeping/ }
+  const refused = { message: /flagged as job bookkeeping/ }
   const changes = [{ data: 2 }, { id: 'new' }, { name: 'other' }, { error: 'x'.repeat(2_000) }]
   for (const jobs of [[job, job], ...changes.map(change => [{ ...job, ...change }])])
     await rejectsWith(t, put('t', { ...record, jobs }, etag), refused)

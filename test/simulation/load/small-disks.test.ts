@@ -128,7 +128,7 @@ t.test(
   async t => {
     const rig = new SmallDisks([2_000, 2_000, 2_000, 2_000, 2_000, 400], { datacenters: 2 })
     for (let second = 0; second < 20; second++, rig.site.wait(1_000)) await rig.fill('b', 10, { ttl: 40 })
-    fits(t, (await rig.fill('b', 2)).at(-1), { code: 'storage_full', message: /no room for it on h6/ })
+    fits(t, (await rig.fill('b', 2)).at(-1), { code: 'storage_full', message: /not enough free space on h6/ })
     t.ok(rig.drainsTo(0.1))
     rig.site.wait(noticedMs)
     t.same([await rig.fill('b', 10), rig.peakShare < 0.99], [[], true])

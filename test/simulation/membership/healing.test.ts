@@ -213,7 +213,7 @@ t.test('healing: one host has an earlier release, or has it off → it says so, 
   }
   restart({ version: versionWithRange('0', { least: 1, most: wireOfJointJoinsAndHealing - 1 }) })
   rig.lose('h4')
-  fits(t, rig.healing('h1'), { stands: 'blocked', text: /a release that cannot heal/ })
+  fits(t, rig.healing('h1'), { stands: 'blocked', text: /a release that does not support healing/ })
   t.notOk(
     rig.members('h1').some(({ healing }) => healing),
     'rows hold nothing that the earlier release would drop'

@@ -19,7 +19,10 @@ async function metricsOf({ site }: SmallDisks): Promise<Record<string, number>> 
 async function healedToTwo(): Promise<SmallDisks> {
   const rig = new SmallDisks([300, 300, 300], { healAfterMs: 10_000, healToTwo: true })
   rig.kill('h3')
-  t.match((await rig.site.admin('h1', 'cluster', {})).healing?.detail, /healToTwo acts once a disk has grown/)
+  t.match(
+    (await rig.site.admin('h1', 'cluster', {})).healing?.detail,
+    /healToTwo takes effect only when a disk is full, or has grown/
+  )
   await rig.fill('kept', 70)
   rig.site.wait(30_000)
   return rig

@@ -243,7 +243,7 @@ for (const fate of ['is to be removed', 'returns without its disk'])
       rig.cluster.network.heal()
       rig.cluster.network.partition([founders, [bystander, stranger], companions])
       rig.run(25_000)
-      t.match(rig.remove(stranger, leader), /reaches no owner.* --accept-loss$/)
+      t.match(rig.remove(stranger, leader), /cannot reach any owner.* --accept-loss$/)
       rig.cluster.network.heal()
       rig.cluster.network.partition([[...founders, bystander, stranger], companions])
     } else {

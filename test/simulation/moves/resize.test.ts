@@ -63,5 +63,5 @@ t.test('resize course: the new hosts are isolated → a violation says that they
     }
   })
   t.equal(course?.grownMs, undefined)
-  t.match(violations.map(({ text }) => text).join('\n'), /two hosts do not join, 10 s after all was healed/)
+  t.match(violations.map(({ text }) => text).join('\n'), /the new hosts have not joined 10 s after all faults were healed/)
 })

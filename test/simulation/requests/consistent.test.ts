@@ -183,7 +183,9 @@ t.test('consistent bucket: two datacenters → the first decides, even if it is 
   makeConsistent(cluster, 'locks', { home: 'dc1' })
   t.equal(codeOf(client.put('h1', key, 'a', undefined, {}, { mode: 'create' })), 'written')
   for (const host of ['h2', 'h3']) t.same(client.values(host, key), ['a'])
-  fits(t, client.put('h1', key, 'b', undefined, { level: 'each_quorum' }), { fault: { detail: /no other datacenter/ } })
+  fits(t, client.put('h1', key, 'b', undefined, { level: 'each_quorum' }), {
+    fault: { detail: /do not wait for other datacenters/ }
+  })
   const refusal = { kind: 'refused', fault: { code: 'bad_request', detail: /datacenter dc1/ } }
   fits(t, client.get('h4', key), refusal)
   fits(t, client.put('h5', key, 'b'), { ...refusal, fault: { ...refusal.fault, outcome: 'refused' } })
