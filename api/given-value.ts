@@ -60,7 +60,7 @@ export function contentTypeFault(contentType: string): Fault | undefined {
   }
   return contentTypePattern.test(contentType)
     ? undefined
-    : fault('bad_request', 'the content type is not valid: write type/subtype, with any parameters in ASCII')
+    : fault('bad_request', 'the content type is not valid: use type/subtype, with any parameters in ASCII')
 }
 
 /** @returns a fault if the pair is too large */

@@ -168,7 +168,7 @@ export class CarillonStore extends session.Store {
 
   #ttlOf({ cookie }: SessionData): number {
     // A cookie does not tell which of the two the program has set.
-    const what = "the lifetime that maxAge or expires gives a session's cookie"
+    const what = 'the cookie lifetime set by maxAge or expires'
     checkMilliseconds(cookie?.originalMaxAge, what, ttlIn(this.#bucket.name))
     return cookie?.expires ? secondsOf(new Date(cookie.expires).getTime() - Date.now()) : this.#settings.ttl
   }

@@ -180,7 +180,7 @@ export class KeyvCarillon extends EventEmitter {
   #warnOfSize(error: Error | undefined): void {
     if (error === undefined || this.#hasWarnedOfSize) return
     this.#hasWarnedOfSize = true
-    const text = `a value is not cached in the bucket ${this.#bucket.name}, and further ones are not reported: ${error.message}`
+    const text = `a value could not be cached in the bucket ${this.#bucket.name} (this warning is shown only once): ${error.message}`
     process.emitWarning(text, { code: 'CARILLON_VALUE_TOO_LARGE' })
   }
 

@@ -76,7 +76,7 @@ export function addFault(results: BatchResults, index: number, why: Fault): void
   results.add(index, faultText(why), JSON.stringify({ status: statusOf(why), code, outcome }))
 }
 
-const noRoom = fault('too_large', 'the reply has no room for this value: read it in another request')
+const noRoom = fault('too_large', 'this value does not fit into the reply: read it in another request')
 
 function writtenBody(op: BatchOp, shownKey: string, shownValue: string, written: Written, nowMs: number): string {
   if (op === 'delete') return `{"message":"deleted","key":${JSON.stringify(shownKey)},${writtenMembers(written)}}`

@@ -224,7 +224,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   /** Stores the value only if the key has none. @throws {KeyExists} */
   async create(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
-    if (options?.create === false) throw badRequest('create is false in a create: leave it out, or use put')
+    if (options?.create === false)
+      throw badRequest('create() does not accept { create: false }: leave the option out, or use put()')
     const written = await this.#write(keyIn(this.name, key), ownBytesOf(this.#codec, value), options, optionNames.put, 'create')
     return storedOf(written)
   }
@@ -293,7 +294,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl', 'signal'])
       if (options.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.update(key, change, rest))
       if (options.merge !== undefined && typeof options.merge !== 'function')
-        throw badRequest('merge is not a function: pass one, or leave it out to use the one that the bucket names')
+        throw badRequest('merge is not a function: pass one, or leave it out to use the merge function of the bucket')
       const attemptsMax =
         options.attempts === undefined ? updateAttemptsDefault : wholeNumber('attempts', options.attempts, 1, updateAttemptsMax)
       const name = keyIn(this.name, key)
@@ -660,7 +661,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const ifMatch = ifMatchOf(options?.ifMatch)
     const given = contextOf(options?.context)
     const traceparent = traceparentOf(options)
-    if (mode === 'create' && ifMatch !== '') throw badRequest('create and ifMatch exclude each other: give only one')
+    if (mode === 'create' && ifMatch !== '') throw badRequest('create and ifMatch cannot be used together: pass only one')
     const session = this.#session
     const { core } = this.#ports
     const put = { key, value: bytes, contentType, context: given, mode, ifMatch, ttlSeconds } as const
@@ -748,13 +749,13 @@ function typed(bytes: Uint8Array, options: SetBytesOptions | undefined): Encoded
   const contentType = options?.contentType ?? bytesType
   const max = limits.contentTypeCharactersMax
   if (typeof contentType !== 'string' || contentType.length > max || !/^[\x20-\x7e]*$/.test(contentType))
-    throw badRequest(`contentType has to be printable ASCII of at most ${max} characters`)
+    throw badRequest(`contentType must be printable ASCII of at most ${max} characters`)
   return { bytes: Buffer.from(bytes), contentType }
 }
 
 function contextOf(token: string | undefined): CausalContext | undefined {
   if (token === undefined) return undefined
-  if (typeof token !== 'string') throw badRequest('context is not a string: pass the one of a read or write')
+  if (typeof token !== 'string') throw badRequest('context is not a string: pass the context that a read or write returned')
   const context = decodeContext(token)
   if (isFault(context)) throw errorOf(context)
   return context

@@ -113,7 +113,7 @@ function lateError(settings: ClientSettings, { lastError: last, wrongPorts }: Op
   if (last !== undefined && isUnreached(last)) return last
   const advice = `on your own NATS servers, allow the hosts to publish to ${inboxPrefixOf(settings)}.> and _R_.>`
   const why = last === undefined ? '' : `: ${last.message}; ${advice}; ${importsText(settings)}`
-  const detail = `${servers.join(', ')} did not give the ring of a cluster named ${cluster} within ${connectTimeoutMs} ms${why}`
+  const detail = `${servers.join(', ')} did not return the ring of a cluster named ${cluster} within ${connectTimeoutMs} ms${why}`
   return errorOf(fault('timeout', detail))
 }
 
@@ -199,7 +199,7 @@ async function leaveThread(connection: ClusterConnection, settings: ClientSettin
   const thread = connection.current!.address
   const servers = serversBehind(thread, await ringAtThread(connection, settings.cluster, opening), settings)
   await connection.close()
-  const text = `${thread} is the port of a data thread, so the client connects to ${servers.join(', ')} instead: put that into servers`
+  const text = `${thread} is the port of a data thread, so the client connects to ${servers.join(', ')} instead: update the servers option`
   process.emitWarning(text, { code: 'CARILLON_THREAD_PORT' })
   return { ...settings, servers }
 }

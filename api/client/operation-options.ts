@@ -166,10 +166,10 @@ export function wholeNumber(name: string, value: unknown, min: number, max: numb
 /** @throws {BadRequest} names the first unknown option */
 export function checkNames(options: object, names: readonly string[]): void {
   if (typeof options !== 'object' || options === null)
-    throw badRequest(`options are an object, not ${JSON.stringify(options)?.slice(0, 40)}`)
+    throw badRequest(`options must be an object, not ${JSON.stringify(options)?.slice(0, 40)}`)
   for (const name in options) {
     if (!names.includes(name))
-      throw badRequest(`the option ${JSON.stringify(name.slice(0, 64))} is unknown here: there are ${names.join(', ')}`)
+      throw badRequest(`the option ${JSON.stringify(name.slice(0, 64))} is unknown here: expected one of ${names.join(', ')}`)
   }
 }
 

@@ -268,7 +268,7 @@ export class Store implements Session {
    */
   async backup(directory: string, options: BackupOptions = {}): Promise<Backup> {
     if (this.#ports.backup === undefined)
-      throw badRequest('only a store of openStore backs itself up: for a cluster, run carillon backup')
+      throw badRequest('only a store opened with openStore() can back itself up: for a cluster, run carillon backup')
     return await this.#ports.backup(directory, options)
   }
 
@@ -339,7 +339,7 @@ export class Store implements Session {
   ): Bucket<T, K> {
     checkNames(options, ['codec', 'bigints'])
     if (flag('bigints', options.bigints) === true && options.codec !== undefined)
-      throw badRequest('codec and bigints exclude each other: give only one')
+      throw badRequest('codec and bigints cannot be used together: pass only one')
     checkBucket(name, bucketFault)
     const json: ValueCodec<unknown> = options.bigints === true ? anyValueWithBigints : anyValue
     return new Bucket<T, K>(name, ports, options.codec ?? (json as ValueCodec<T>), memory)
@@ -355,7 +355,7 @@ export class Store implements Session {
     checkNames(options, ['eventsMax', 'onReady', 'onGap', 'signal'])
     const signal = signalOf(options)
     for (const name of ['onReady', 'onGap'] as const)
-      if (options[name] !== undefined && typeof options[name] !== 'function') throw badRequest(`${name} has to be a function`)
+      if (options[name] !== undefined && typeof options[name] !== 'function') throw badRequest(`${name} must be a function`)
     const eventsMax =
       options.eventsMax === undefined ? watchEventsDefault : wholeNumber('eventsMax', options.eventsMax, 1, watchEventsMax)
     const events = this.#ports.watch(bucket, eventsMax, { ...options })

@@ -48,14 +48,14 @@ const describeBatch = {
             context: contextToken,
             if_match: {
               type: 'string',
-              description: 'Of a set, put, touch or delete: the ETag that the value must have, or * for any'
+              description: 'For a set, put, touch or delete: the ETag that the value must have, or * for any value'
             },
-            ttl: { ...ttlSchema, description: 'Seconds to live, or keep, instead of the parameter ttl' },
+            ttl: { ...ttlSchema, description: 'Time to live in seconds, or keep; overrides the ttl parameter' },
             encoding: valueEncoding,
             content_type: valueType,
             count: {
               type: 'integer',
-              description: 'Of an update in a plain or consistent bucket: the amount to add to a number'
+              description: 'For an update in a plain or consistent bucket: the amount to add to a number'
             },
             increment: anyJson,
             add: anyJson,
@@ -63,7 +63,7 @@ const describeBatch = {
             set: anyJson,
             id: {
               type: 'string',
-              description: `A repeated update counts once, while this is among its key’s last ${loggedMax} ids`
+              description: `A repeated update is applied only once, as long as this id is among the last ${loggedMax} ids of its key`
             }
           },
           required: ['op', 'key']
@@ -73,7 +73,7 @@ const describeBatch = {
         type: 'array',
         maxItems: limits.batchOperationsMax,
         items: { type: 'string' },
-        description: 'Instead of operations: keys to read'
+        description: 'Keys to read, as an alternative to operations'
       }
     }
   },
@@ -132,7 +132,7 @@ function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door:
   if (put.ifMatch !== '' || put.create || put.unlessDigests !== undefined || put.context !== undefined) {
     return fault(
       'bad_request',
-      'conditions and contexts apply to a single key: give "context" with each operation, and remove If-Match, If-None-Match and Carillon-Context'
+      'conditions and contexts apply to a single key: send "context" with each operation, and remove If-Match, If-None-Match and Carillon-Context'
     )
   }
   return { get, put, delete: del }

@@ -28,14 +28,15 @@ const idCharactersMax = 2_000
 
 const describeChanges = {
   tags: ['buckets'],
-  summary: 'Changes of keys with their values, as server-sent events',
+  summary: 'Stream changed keys and their values as server-sent events',
   params: bucketInPath,
   querystring: {
     type: 'object',
     properties: {
       since: {
         type: 'string',
-        description: 'Id of the last event that was handled; `first` for all keys and then their changes. Default: begin now'
+        description:
+          'Id of the last event that was handled; `first` for all keys and then their changes. By default, the stream starts now'
       },
       prefix: { type: 'string', description: 'Only keys with this prefix' }
     }
@@ -43,7 +44,7 @@ const describeChanges = {
   response: {
     200: {
       description:
-        'Events with {"op","key","value","context"}, whose id is the position after them; `gap` if changes cannot be replayed and all keys follow, and `current` after these',
+        'Events with {"op","key","value","context"}. The id of an event is the position after it. If changes cannot be replayed, a `gap` event is sent, then all keys, and then a `current` event',
       content: { 'text/event-stream': { schema: { type: 'string' } } }
     },
     400: problem,

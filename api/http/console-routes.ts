@@ -75,7 +75,7 @@ export function consoleRoutes(app: FastifyInstance): void {
 function missingText(name: string): string {
   return name === pageName
     ? 'this build has no console: run npm run build'
-    : 'the console has no such file, maybe since the host was upgraded: reload the page'
+    : 'the console has no such file, perhaps because the host was upgraded: reload the page'
 }
 
 async function readSite(): Promise<ReadonlyMap<string, SiteFile>> {

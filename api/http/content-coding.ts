@@ -85,5 +85,8 @@ function hasZlibHeader(bytes: Buffer): boolean {
 }
 
 function damaged(coding: Coding, why: string): Fault {
-  return fault('bad_request', `the body is not ${coding}, despite its Content-Encoding (${why}): send it again, or uncompressed`)
+  return fault(
+    'bad_request',
+    `the body is not valid ${coding}, although its Content-Encoding says so (${why}): send it again, or send it uncompressed`
+  )
 }

@@ -111,7 +111,10 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
 
 function withDeadline(headers: unknown): object {
   const { properties } = (headers ?? {}) as { readonly properties?: object }
-  const deadline = { type: 'integer', description: 'Milliseconds since 1970 after which the request is not begun' }
+  const deadline = {
+    type: 'integer',
+    description: 'The request is refused if it has not started by this time, in milliseconds since 1970'
+  }
   return { type: 'object', properties: { ...properties, 'Carillon-Deadline': deadline } }
 }
 

@@ -151,7 +151,7 @@ export class HttpDrain {
       }
       if (nowMs < endMs) continue
       if (requests > 0)
-        this.#log.warn({ requests, limitMs }, 'HTTP requests did not finish in time for the stop, and get no reply')
+        this.#log.warn({ requests, limitMs }, 'HTTP requests did not finish before the shutdown, and will get no reply')
       return
     }
   }

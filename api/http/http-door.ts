@@ -69,7 +69,7 @@ export function measureRequests(metrics: Metrics): Step {
     const statusClass = Math.floor(statusCode / 100)
     byClass[statusClass] ??= metrics.histogram(
       'http_request_seconds',
-      'Time of an HTTP request, by route and status',
+      'Duration of HTTP requests, by route and status',
       durationBounds,
       { operation: count++ < metricSeriesMax - statusClassesMax ? `${method} ${route}` : 'other', outcome: `${statusClass}xx` }
     )
@@ -256,7 +256,7 @@ async function addSteps(
 
 /** Routes that the port for operations refuses. The console needs none of them. It does read and write single keys. */
 const applicationRoute = /^\/api\/v1\/(?:store|buckets\/:bucket\/(?:batch|jobs|changes)$)/
-const otherPort = fault('not_found', 'this port is for operations: send the requests of applications to http.port')
+const otherPort = fault('not_found', 'this port is for operations: send application requests to http.port')
 
 /** Keeps applications off the port for operations. Call it after credentials are checked. @param port 0: there is none */
 function refuseApplications(app: FastifyInstance, port: number): void {

@@ -29,7 +29,8 @@ const schema = {
       jobs: {
         type: 'object',
         additionalProperties: true,
-        description: 'By name: {"data","delay"} in seconds, {"data","at"} in milliseconds since 1970, or null to cancel'
+        description:
+          'Jobs by name. Each is {"data","delay"} with a delay in seconds, {"data","at"} with a time in milliseconds since 1970, or null to cancel the job'
       },
       if_match: { type: 'string', description: 'The ETag that the key must have, or * for any value' },
       create: { type: 'boolean', description: 'Write only if the key has no value' }

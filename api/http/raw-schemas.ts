@@ -18,7 +18,7 @@ const failures = { 400: problem, 412: problem, 413: problem, 415: problem, 503: 
 export const describeRaw = {
   get: {
     tags,
-    summary: 'Read the bytes of a value; Carillon-Context holds the context',
+    summary: 'Read the bytes of a value; the context is returned in Carillon-Context',
     params: bucketAndKeyInPath,
     headers: sessionHeader,
     querystring: rawReadQuery,
@@ -50,13 +50,13 @@ export const describeRaw = {
     body: {
       description:
         'In a plain or consistent bucket, `{"count": n}` adds to a whole number; `ttl` then applies only if the key has no expiry yet. In other buckets: ' +
-        '`{"increment": n}`, `{"add": […]}`, `{"remove": […]}` or `{"set": …}`, in a map with the names of its fields. An operation with an `"id"` counts once, even if it is sent again, ' +
+        '`{"increment": n}`, `{"add": […]}`, `{"remove": […]}` or `{"set": …}`; in a map, these take the names of its fields. An operation with an `"id"` is applied only once, even if it is sent again, ' +
         `but a key remembers only its last ${loggedMax} ids`,
       content: { '*/*': bytes }
     },
     response: {
       200: {
-        description: 'The new value; after a count, Carillon-TTL holds the seconds until it expires',
+        description: 'The new value; after a `count` operation, Carillon-TTL holds the seconds until it expires',
         content: { 'application/json': { schema: {} } }
       },
       ...failures
@@ -76,6 +76,6 @@ export const describeRaw = {
     params: bucketAndKeyInPath,
     headers: sessionHeader,
     querystring: rawDeleteQuery,
-    response: { 204: { description: 'The key has no value any more' }, ...failures }
+    response: { 204: { description: 'The key no longer has a value' }, ...failures }
   }
 }

@@ -57,7 +57,7 @@ function misreadBody(request: FastifyRequest): Fault | undefined {
       outcome: 'refused'
     })
   if (transfer !== undefined && transfer.trim().toLowerCase() !== 'chunked')
-    return fault('bad_request', 'the only supported Transfer-Encoding is chunked: name a compression in Content-Encoding')
+    return fault('bad_request', 'the only supported Transfer-Encoding is chunked: use Content-Encoding for compression')
   const applied = codingsOf(request)
   return isFault(applied) ? applied : undefined
 }
@@ -94,7 +94,7 @@ export function readBytes(
         : fault('bad_request', 'the length of the body differs from its Content-Length: correct the header')
     )
   }
-  const onError = (): void => finish(fault('bad_request', 'the body was cut off: send the request again'))
+  const onError = (): void => finish(fault('bad_request', 'the body is incomplete: send the request again'))
   const finish = (body: Buffer | Fault): void => {
     payload.off('data', onData).off('end', onEnd).off('error', onError)
     done(body)

@@ -70,7 +70,11 @@ const replace = parameters({
 })
 const touches = {
   ...parameters(...optionsBySide.write),
-  ttl: { type: 'number', minimum: 0, description: 'Seconds to live from now; 0: the value never expires' },
+  ttl: {
+    type: 'number',
+    minimum: 0,
+    description: 'Time to live in seconds, counted from now; 0 means that the value never expires'
+  },
   ...common
 }
 
@@ -86,7 +90,9 @@ export const rawDeleteQuery: Schema = { type: 'object', properties: { ...writes,
 
 export const sessionHeader: Schema = {
   type: 'object',
-  properties: { 'Carillon-Session': text('Latest token of the session, or any text to begin one; the reply has the next token') }
+  properties: {
+    'Carillon-Session': text('The latest session token, or any text to start a session; the reply contains the next token')
+  }
 }
 
 export const problem: Schema = {
@@ -97,9 +103,9 @@ export const problem: Schema = {
         type: 'object',
         properties: {
           type: text('urn:carillon:error:CODE'),
-          title: text('The code as text'),
+          title: text('A readable name for the code'),
           status: { type: 'integer' },
-          code: text('Stable; see docs/errors.md'),
+          code: text('A stable error code; see docs/errors.md'),
           detail: text('What happened, and what to do'),
           needed: { type: 'integer' },
           answered: { type: 'integer' },
@@ -107,7 +113,7 @@ export const problem: Schema = {
           size: { type: 'integer' },
           retry_after_ms: { type: 'integer', description: 'Time to wait before a retry' },
           outcome: { type: 'string', enum: ['refused', 'indeterminate'] },
-          request_id: text('Names the request in `carillon slow` and in the log')
+          request_id: text('Identifies the request in `carillon slow` and in the log')
         }
       }
     }
@@ -123,6 +129,6 @@ export const contextToken: Schema = text('Opaque; send it back with the next wri
 export const valueEncoding: Schema = {
   type: 'string',
   enum: ['base64'],
-  description: 'Present if the value is binary, as a base64 string'
+  description: 'Present if the value is binary, in which case the value is a base64 string'
 }
 export const valueType: Schema = text('Content type of a value that is not JSON')

@@ -74,7 +74,7 @@ export const describeStore = {
     headers: sessionHeader,
     querystring: deleteQuery,
     body: { type: 'object', properties: { key, context: contextToken }, required: ['key'] },
-    response: { 204: { description: 'The key has no value any more' }, ...failures }
+    response: { 204: { description: 'The key no longer has a value' }, ...failures }
   },
   deleteKey: {
     tags,
@@ -82,6 +82,6 @@ export const describeStore = {
     params: keyInPath,
     headers: sessionHeader,
     querystring: deleteQuery,
-    response: { 204: { description: 'The key has no value any more' }, ...failures }
+    response: { 204: { description: 'The key no longer has a value' }, ...failures }
   }
 }

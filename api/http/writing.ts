@@ -76,8 +76,7 @@ export async function deleteKey(
   key: Key,
   contextToken: string | undefined
 ): Promise<Written | Fault> {
-  if (operation.create)
-    return fault('bad_request', 'If-None-Match: * on a DELETE requires that there is nothing to delete: use If-Match')
+  if (operation.create) return fault('bad_request', 'a DELETE with If-None-Match: * could never delete anything: use If-Match')
   const context = contextOf(contextToken)
   if (isFault(context)) return context
   return writeOnCondition(operation, ({ ifMatch, timeoutMs }) =>

@@ -113,7 +113,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     options?: JobUpdateOptions
   ): Promise<Updated<Value> | undefined>
   async update(key: string, change: JobChange<Value, Jobs>, options: JobUpdateOptions = {}): Promise<Updated<Value> | undefined> {
-    if (typeof change !== 'function') throw bad('the change of an update', change, 'a function')
+    if (typeof change !== 'function') throw bad('the second argument of update', change, 'a function')
     const { records, ports } = this.#site
     let last: Awaited<ReturnType<typeof resultOf<Value, Jobs>>> | undefined
     const { written, attempts } = await this.#commit(key, options, async (record, line) => {
@@ -181,7 +181,9 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   ): Promise<Committed> {
     const { updates, ports } = this.#site
     if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
-      throw badRequest('a value with jobs has no ttl, since they would expire with it: set a job that deletes it')
+      throw badRequest(
+        'a value with jobs cannot have a ttl, since its jobs would expire with it: set a job that deletes the value instead'
+      )
     checkNames(options, optionNames)
     const name = this.#keyOf(key)
     const attemptsMax = wholeNumber('attempts', options.attempts ?? updateAttemptsDefault, 1, updateAttemptsMax)
@@ -209,7 +211,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   }
 
   #keyOf(key: string): Key {
-    if (typeof key !== 'string') throw bad('a key with jobs', key, 'a string')
+    if (typeof key !== 'string') throw bad('the key of a value with jobs', key, 'a string')
     return keyIn(this.name, key)
   }
 }

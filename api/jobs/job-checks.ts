@@ -19,7 +19,14 @@ export function checkMatch(wanted: string, record: JobRecord, etag: string): voi
 export function fitting(key: string, record: JobRecord, limit: number): JobRecord {
   const size = Buffer.byteLength(key) + largestBytesOf(record)
   if (size <= limit) return record
-  throw errorOf(pairTooLarge(size, limit, 'key, value and jobs, with space for errors, need', 'spread the jobs over more keys'))
+  throw errorOf(
+    pairTooLarge(
+      size,
+      limit,
+      'key, value and jobs, including space reserved for error messages, need',
+      'spread the jobs over more keys'
+    )
+  )
 }
 
 export function statusesOf(record: JobRecord, wallMs: number) {

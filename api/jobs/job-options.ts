@@ -69,7 +69,8 @@ export function workTermsOf(given: unknown, options: WorkOptions) {
     if (typeof handler !== 'function') throw bad(`the handler of ${name}`, handler, 'a function')
     handlers.set(checkedName(name), (handler as (job: Job) => unknown).bind(given))
   }
-  if (handlers.size === 0) throw badRequest('work has no handlers: pass an object with a function for each name of a job')
+  if (handlers.size === 0)
+    throw badRequest('work() was called without handlers: pass an object with a function for each job name')
   if (onError !== undefined && typeof onError !== 'function') throw bad('onError', onError, 'a function')
   return {
     handlers,
@@ -88,11 +89,11 @@ export class JobOrders implements JobChanges<Record<string, unknown>> {
 
   readonly set = (name: string, data: unknown, time: JobTime = {}): void => {
     checkNames(time, ['delay', 'at'])
-    if ('getTime' in time) throw badRequest('the time of a job is a date: pass it as { at: date }')
+    if ('getTime' in time) throw badRequest('a Date was passed directly as the time of a job: pass it as { at: date }')
     const { delay = 0, at } = time
-    if (time.delay !== undefined && at !== undefined) throw badRequest('delay and at exclude each other: give only one')
+    if (time.delay !== undefined && at !== undefined) throw badRequest('delay and at cannot be used together: pass only one')
     if (typeof delay !== 'number' || !(delay >= 0 && delay <= delaySecondsMax))
-      throw bad('delay', delay, `seconds from 0 to ${delaySecondsMax}${unixTimeHint(delay)}`)
+      throw bad('delay', delay, `a number of seconds from 0 to ${delaySecondsMax}${unixTimeHint(delay)}`)
     const copy: unknown = JSON.parse(jsonOf(`the data of the job ${name}`, data))
     this.#add(name, { data: copy, delayMs: delay * 1_000, atMs: at === undefined ? 0 : msOf(at) })
   }
@@ -100,7 +101,7 @@ export class JobOrders implements JobChanges<Record<string, unknown>> {
   readonly cancel = (name: string): void => this.#add(name, 'cancel')
 
   #add(name: string, order: JobOrder): void {
-    if (this.isClosed) throw badRequest('the function of this update has returned: set and cancel jobs before it does')
+    if (this.isClosed) throw badRequest('the update function has already returned: set and cancel jobs before it returns')
     this.byName.set(checkedName(name), order)
   }
 }
@@ -112,9 +113,10 @@ export function delaysOf(orders: ReadonlyMap<string, JobOrder>): number[] {
 
 /** @throws {BadRequest} */
 export function jsonOf(what: string, value: unknown): string {
-  if (value === undefined) throw bad(what, value, 'a value with a JSON form, such as null')
+  if (value === undefined) throw bad(what, value, 'a value that can be serialized as JSON, such as null')
   const { bytes, contentType } = anyValue.encode(value)
-  if (contentType !== jsonType) throw badRequest(`${what} is bytes, but a bucket with jobs holds JSON: encode them, as base64`)
+  if (contentType !== jsonType)
+    throw badRequest(`${what} is binary, but a bucket with jobs stores JSON: encode it, for example as base64`)
   const json = textOfBytes(bytes)
   // The envelope adds up to three levels.
   if (isTooDeep(`[[[${json}]]]`)) throw badRequest(`${what} is nested too deeply: flatten it`)

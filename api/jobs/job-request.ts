@@ -38,11 +38,11 @@ export function jobRequestOf(bucket: string, body: Uint8Array, pairBytesMax: num
   keyIn(bucket, key)
   if (op === 'get') return { op, key }
   const value = members.get('value')
-  if (value === undefined) throw badRequest('the write has no "value": add it, even if only its jobs change')
+  if (value === undefined) throw badRequest('the write has no "value": include it, even if only the jobs change')
   const ifMatch = ifMatchOf(valid(textMember(members, 'if_match')), '"if_match"')
   const isCreate = parsed(members, 'create') ?? false
   if (typeof isCreate !== 'boolean') throw bad('"create"', isCreate, 'true or false')
-  if (isCreate && ifMatch !== '') throw badRequest('"create" and "if_match" exclude each other: give only one')
+  if (isCreate && ifMatch !== '') throw badRequest('"create" and "if_match" cannot be used together: send only one')
   return { op, key, value, orders: ordersOf(members.get('jobs')), ifMatch, isCreate }
 }
 
@@ -60,7 +60,9 @@ function ordersOf(json = 'null'): ReadonlyMap<string, JobOrder> {
     const unsafe = unsafeNumberIn(job.get('data') ?? 'null')
     if (unsafe !== undefined) {
       const number = `${unsafe.text.slice(0, 40)}${unsafe.path === '' ? '' : ` at ${unsafe.path.slice(0, 80)}`}`
-      throw badRequest(`the data of ${what} has the number ${number}, beyond 2^53 or the digits of a double: send it as a string`)
+      throw badRequest(
+        `the data of ${what} contains the number ${number}, which exceeds 2^53 or the precision of a double: send it as a string`
+      )
     }
     const at = parsed(job, 'at')
     if (at !== undefined && typeof at !== 'number') throw bad(`"at" of ${what}`, at, 'milliseconds since 1970')

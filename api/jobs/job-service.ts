@@ -66,7 +66,9 @@ async function write(records: JobRecords, request: JobWrite, ports: JobServicePo
   const edit = (record: JobRecord, etag: string): JobRecord => {
     checkTime()
     if (isCreate && record.value !== undefined)
-      throw errorOf(fault('key_exists', 'the key has a value: read it, and write with "if_match"', { outcome: 'refused' }))
+      throw errorOf(
+        fault('key_exists', 'the key already has a value: read it, and write with "if_match"', { outcome: 'refused' })
+      )
     checkMatch(ifMatch, record, etag)
     return fitting(key, updated(record, value, orders, records.now()), ports.pairBytesMax)
   }

@@ -87,7 +87,7 @@ export class JobSite {
   #explained(error: unknown): unknown {
     const { view } = this.ports.core
     if (view !== undefined && wireOfAll(hostsOfAll(view)) < wireOfJobs)
-      return badRequest('some hosts run a release without jobs: upgrade all hosts first')
+      return badRequest('some hosts run a release that does not support jobs: upgrade all hosts first')
     if (!(error instanceof Forbidden)) return error
     const { bucket } = this.records
     const detail = `the bucket ${bucket} is not set up for jobs: ask an operator to run carillon bucket set ${bucket} type=consistent jobs=on`

@@ -172,7 +172,7 @@ export class JobWorker implements NearWorker, ScanHost {
     const text = `${what} failed in a worker of the bucket ${this.site.records.bucket}: ${textOf(error)}`
     process.emitWarning(text, {
       code: 'CARILLON_JOB_FAILED',
-      detail: 'This is said once. The option onError gets every failure.'
+      detail: 'This warning is shown only once. Pass onError to be notified of every failure.'
     })
   }
 

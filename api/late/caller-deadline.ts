@@ -5,7 +5,7 @@ import { badParameter } from '../request-options.ts'
 export const deadlineHeader = 'carillon-deadline'
 
 export const timedOutAtDoor = Object.freeze(
-  fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
+  fault('timeout', 'the request timed out before this host could start it: retry it', { outcome: 'refused' })
 )
 
 /** @returns milliseconds since 1970 */
@@ -18,6 +18,6 @@ export function deadlineOf(text: string): number | Fault {
 /** @returns the milliseconds that are left; a fault if there are none */
 export function msUntil(deadlineWallMs: number, wallMs: number): number | Fault {
   if (wallMs < deadlineWallMs) return Math.ceil(deadlineWallMs - wallMs)
-  const detail = `Carillon-Deadline is ${deadlineWallMs}, but the host has ${Math.floor(wallMs)} milliseconds since 1970: retry with a later one`
+  const detail = `Carillon-Deadline is ${deadlineWallMs}, but the host's clock is already at ${Math.floor(wallMs)} milliseconds since 1970: retry with a later deadline`
   return fault('timeout', detail, { outcome: 'refused' })
 }

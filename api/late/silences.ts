@@ -9,7 +9,9 @@ import { type Pinged, Pulse } from './pulse.ts'
 /** Refusals that are closer together than this belong to one silence, which is logged once. */
 const logGapMs = 1_000
 
-const heldUp = overloadFault('a host or nats-server stood still for longer than the timeout, so this was not begun: try again')
+const heldUp = overloadFault(
+  'a host or nats-server was paused for longer than the timeout, so this write was not started: try again'
+)
 
 export interface SilencesOptions {
   readonly clock: Clock
@@ -50,7 +52,10 @@ export class Silences {
     this.clock = clock
     this.thread = new Pulse(clock, { ping: () => Promise.resolve() })
     this.server = new Pulse(clock, server)
-    this.#refused = metrics.counter('writes_held_up_total', 'Writes that were refused after a silence longer than their timeout')
+    this.#refused = metrics.counter(
+      'writes_held_up_total',
+      'Writes that were refused because a host or nats-server was paused for longer than their timeout'
+    )
   }
 
   /** Call when the thread has started, so that the time for that is no silence. */
@@ -75,7 +80,7 @@ export class Silences {
     if (nowMs - this.#refusedMs > logGapMs)
       this.#options.log.warn(
         { silentMs: Math.round(heldMs) },
-        'writes may have waited out a silence, and are refused for a moment'
+        'a host or nats-server was paused: writes that may have timed out meanwhile are briefly refused'
       )
     this.#refusedMs = nowMs
     this.#refused.add()

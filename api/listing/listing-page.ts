@@ -185,9 +185,11 @@ function liveRecordOf({ records }: Copies, nowMs: number): Uint8Array | undefine
 }
 
 function unansweredFault(partition: number, { level, strict }: ListingQuery): Fault {
-  const option = level === 'quorum' ? 'a consistency' : 'strict=true'
+  const option = level === 'quorum' ? 'the consistency option' : 'strict=true'
   const remedy =
-    strict === 'always' ? 'try again when its hosts are back' : `try again, or list without ${option} and look at the coverage`
+    strict === 'always'
+      ? 'try again when its hosts are back'
+      : `try again, or list without ${option} and check the coverage in the reply`
   return level === 'one'
     ? fault('quorum_unavailable', `no replica of partition ${partition} answered: ${remedy}`, { needed: 1, answered: 0 })
     : fault('quorum_unavailable', `too few owners of partition ${partition} listed all its keys: ${remedy}`)

@@ -97,9 +97,12 @@ function batchOf({ args }: State, { about, headers: sent, data }: Incoming): Bat
   if (isFault(given)) return given
   const { options, session, traceparent, tracestate, encoding } = given
   if ((key ?? given.key ?? given.context) !== undefined || given.ifMatch !== '' || given.isCreate)
-    return fault('bad_request', 'a batch has its keys, contexts and conditions in its operations: end the subject at the bucket')
+    return fault(
+      'bad_request',
+      'a batch takes no key, context or condition in its subject or headers: put them into each operation'
+    )
   if (given.shows !== 0 && given.shows !== 'siblings')
-    return fault('bad_request', 'the results of a batch have all concurrent values: remove Carillon-Accept')
+    return fault('bad_request', 'a batch always returns all concurrent values: remove Carillon-Accept')
   const text = jsonTextOf(data)
   if (isFault(text)) return text
   const members = membersOf(text, 'the payload')

@@ -84,7 +84,7 @@ export function pullReplied(state: State, id: number, message: ChangesPulled | R
 
 /** Called if the request did not reach any feed server. */
 export function pullMissed(state: State, id: number, context: DoorContext): boolean {
-  const why = fault('unavailable', 'the feed of this host does not answer: try again, or use another host')
+  const why = fault('unavailable', 'the feed server of this host is not responding: try again, or use another host')
   return pullReplied(state, id, { kind: 'refused', fault: why, epoch: '' }, context)
 }
 
@@ -117,9 +117,9 @@ function forEarlierHost(message: PullChanges): PullChanges | Fault {
 
 const cannotLeave = fault(
   'unavailable',
-  'the host of this group has an earlier release: stop asking, and others take over in 10 s'
+  'the host of this group runs an earlier release, which does not support "leave": stop sending requests, and other members will take over in 10 s'
 )
 const cannotReport = fault(
   'unavailable',
-  'the host of this group has an earlier release, which knows no renewal or failure: handle the whole reply, or leave'
+  'the host of this group runs an earlier release, which does not support "renew" or "failed": handle the whole reply, or leave the group'
 )

@@ -53,19 +53,23 @@ export function termsOf(bucket: string, data: Uint8Array): ChangeTerms | Fault {
     return isFault(share) ? share : { share, ...terms }
   }
   if (!leave) return terms
-  return since === '' ? badRequest('"leave" ends the feed at a position: add the last one as "since"') : { ends: true, ...terms }
+  return since === ''
+    ? badRequest('"leave" needs the position at which the feed ends: send the last position as "since"')
+    : { ends: true, ...terms }
 }
 
 function shareOf(bucket: string, given: Given, leaves: boolean): FeedShare | Fault {
   const { group, member, seen = 0, start = 'now', handler_timeout_ms: handlerTimeoutMs = handlerTimeoutMsDefault } = given
   if (typeof group !== 'string' || typeof member !== 'string' || !isWholeNumber(seen, 0, Number.MAX_SAFE_INTEGER))
     return malformedShare
-  if (start !== 'now' && start !== sinceFirst) return badRequest('"start" says where a new group begins: send "now" or "first"')
+  if (start !== 'now' && start !== sinceFirst)
+    return badRequest('"start" is not valid: send "now" or "first" to choose where a new group begins')
   if (!isWholeNumber(handlerTimeoutMs, 1, handlerTimeoutMsMax))
     return badRequest(`"handler_timeout_ms" is not a whole number from 1 to ${handlerTimeoutMsMax}: correct it, or leave it out`)
   const report = reportOf(bucket, given, leaves)
   if (isFault(report)) return report
-  if (report.keeps !== undefined && seen === 0) return badRequest('"renew" applies to a reply: add its number as "seen"')
+  if (report.keeps !== undefined && seen === 0)
+    return badRequest('"renew" needs the number of the reply to renew: send it as "seen"')
   const leavesAfter = leaves ? report.handled : undefined
   return { group, member, seen, leavesAfter, startsFirst: start === sinceFirst, report, handlerTimeoutMs }
 }
@@ -74,14 +78,13 @@ function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport |
   const { renew = false, keep, keys } = given
   // A member that leaves without any progress, and does not say why, counts as failed.
   const { failed = leaves && given['handled'] === 0 } = given
-  if (typeof renew !== 'boolean' || typeof failed !== 'boolean')
-    return badRequest('"renew" and "failed" have to be true or false')
-  if (renew && (leaves || failed)) return badRequest('"renew" excludes "leave" and "failed": send only one')
+  if (typeof renew !== 'boolean' || typeof failed !== 'boolean') return badRequest('"renew" and "failed" must be true or false')
+  if (renew && (leaves || failed)) return badRequest('"renew" cannot be combined with "leave" or "failed": send only one')
   const { handled = renew || failed ? 0 : wholeReply } = given
   if (!isWholeNumber(handled, 0, wholeReply) || (given['handled'] !== undefined && !leaves && !renew && !failed))
     return malformedHandled
   if (keep !== undefined && !(renew && isWholeNumber(keep, 0, wholeReply)))
-    return badRequest('"keep" is the number of unhandled changes that a renewal keeps: send it with "renew":true')
+    return badRequest('"keep" is not valid here: send it with "renew":true, as the number of unhandled changes to keep')
   const keeps = renew ? (keep ?? wholeReply) : undefined
   if (keys === undefined) return { handled, hasFailed: failed, keeps }
   const named = Array.isArray(keys) && keys.length <= lentChangesMax ? keys.map(namedKeyOf) : ['']
@@ -108,13 +111,13 @@ function badRequest(detail: string): Fault {
 }
 
 const malformedKeys = badRequest(
-  `"keys" is not a list of up to ${lentChangesMax} keys: send those of the last reply in its order, as text or as {"key_base64":"…"}`
+  `"keys" is not a list of up to ${lentChangesMax} keys: send the keys of the last reply in the same order, as text or as {"key_base64":"…"}`
 )
 const malformedHandled = badRequest(
-  '"handled":N says that a member has handled only the first N changes of the last reply: send it with "leave", "renew" or "failed"'
+  '"handled" is not valid here: send it with "leave", "renew" or "failed", as the number of changes handled from the start of the last reply'
 )
 const malformedShare = badRequest(
-  'a member of a group sends {"group":"…","member":"…","seen":N}: its own name, and the number of the last reply'
+  'the payload is not valid for a group: send {"group":"…","member":"…","seen":N}, with the name of this member and the number of the last reply'
 )
 const malformed = badRequest(
   `the payload is not {"since":"POSITION","prefix":"…","wait_ms":N} with N up to ${limits.feedWaitMsMax}: leave out what you do not need`

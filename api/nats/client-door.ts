@@ -95,12 +95,20 @@ export class ClientDoor implements Receiver {
     this.#coordinatorName = coordinator
     this.#coordinator = refTo(addressOf(bus.thread, coordinator))
     this.#counted = {
-      taken: metrics.counter('client_requests_total', 'Requests of TypeScript clients, by what became of them at the door', {
-        outcome: 'taken'
-      }),
-      refused: metrics.counter('client_requests_total', 'Requests of TypeScript clients, by what became of them at the door', {
-        outcome: 'refused'
-      })
+      taken: metrics.counter(
+        'client_requests_total',
+        'Requests of TypeScript clients, by whether this host accepted or refused them',
+        {
+          outcome: 'taken'
+        }
+      ),
+      refused: metrics.counter(
+        'client_requests_total',
+        'Requests of TypeScript clients, by whether this host accepted or refused them',
+        {
+          outcome: 'refused'
+        }
+      )
     }
   }
 

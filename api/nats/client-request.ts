@@ -59,7 +59,7 @@ export function clientRequestOf(
   if (context !== undefined && !isContext(context))
     return fault('bad_request', `the context is malformed, or has more than ${limits.contextEntriesMax} entries`)
   if (typeof ifMatch !== 'string' || ifMatch.length > etagCharactersMax)
-    return fault('bad_request', '"ifMatch" is not an ETag: send the one of a read')
+    return fault('bad_request', '"ifMatch" is not an ETag: send the ETag that a read returned')
   if (kind === 'delete') return marked(isMarked, { kind, key, context, ifMatch, options, hops: 0, timeoutMs, replyTo })
   const { value, contentType, mode, ttlSeconds, countsAcks } = given
   if (!(value instanceof Uint8Array)) return fault('bad_request', 'the value is not binary: send bytes')

@@ -30,7 +30,7 @@ const reserve = { requests: 1024, bytes: 16 * 1024 * 1024, share: 1 / 16 }
 const listMax = 256
 
 const doorIsFull = overloadFault(
-  `${requestsMax} requests are in flight at this door, which is the limit: try again in a moment`,
+  `this host's request queue is full (${requestsMax} per thread): try again in a moment`,
   requestsMax
 )
 /** The text is short, since most replies may be this one. */

@@ -367,7 +367,7 @@ export function tick(state: State, context: DoorContext): void {
     if (pending.deadlineMs > latestMs || coordinator === undefined) continue
     coordinator.penalise(context.now())
     const isWrite = pending.request.action.kind !== 'get'
-    const detail = `${coordinator.thread} did not answer in time${isWrite ? ': a replica may hold the write' : ''}`
+    const detail = `${coordinator.thread} did not answer in time${isWrite ? ': the write may have been stored on a replica' : ''}`
     end(state, pending, fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined), context)
   }
   state.isTicking = state.pending.size > 0
@@ -402,7 +402,7 @@ function noRoute({ routes }: State): Fault {
 }
 
 function gone(thread: ThreadAddress): Fault {
-  return fault('unavailable', `nothing listens at ${thread} any more: a replica may hold the write`, {
+  return fault('unavailable', `nothing listens at ${thread} any more: the write may have been stored on a replica`, {
     outcome: 'indeterminate'
   })
 }

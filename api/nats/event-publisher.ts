@@ -240,7 +240,7 @@ export const eventPublisher: Behaviour<State, EventPublisherMessage, EventPublis
 
 /** The publisher as a child of a data thread's supervisor. */
 export function eventPublisherSpec(args: EventPublisherArguments): ActorSpec {
-  const suspension = { effect: 'watches hear of the writes of this thread later, or miss them' }
+  const suspension = { effect: 'watches receive the writes of this thread late, or miss them' }
   const mailboxMax = limits.coordinatorRepliesMax
   return { type: 'actor', name: 'event-publisher', behaviour: eventPublisher, args, mailboxMax, suspension }
 }

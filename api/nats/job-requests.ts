@@ -59,7 +59,7 @@ function addStep(state: State, context: DoorContext, step: () => void, delayMs =
 function termsOf(state: State, { about, headers, reply }: Incoming): Given | Fault {
   const { user, bucket, key } = about!
   if (key !== undefined)
-    return fault('bad_request', 'a request for jobs has its key in the payload: end the subject at the bucket')
+    return fault('bad_request', 'a request for jobs takes no key in its subject: put the key into the payload')
   for (const keys of jobRanges(bucket)) {
     const why = user === undefined ? undefined : userRefusal(state, { user, reply }, 'jobs', 'write', keys)
     if (why !== undefined) return why

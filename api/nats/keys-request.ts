@@ -71,7 +71,7 @@ export function keysQueryOf(wanted: KeysWanted, request: Members): ListingQuery 
 export function forAnyHost(query: ListingQuery, view: RingView): ListingQuery {
   if (query.cursor !== '' || wireOfAll(hostsOfAll(view)) >= wireOfOrderedKeys) return query
   if ((query.from ?? query.to) !== undefined)
-    throw badRequest('some hosts run a release that lists no ranges over NATS: upgrade all hosts first, or use HTTP')
+    throw badRequest('some hosts run a release that cannot list ranges over NATS: upgrade all hosts first, or use HTTP')
   return { ...query, cursor: cursorOf({ partition: 0, last: undefined, unanswered: 0 }, query) }
 }
 

@@ -66,7 +66,7 @@ function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown,
   if (shown === undefined)
     return fault(
       'bad_request',
-      `the key has ${versions.length} concurrent values, and number ${shows} does not exist: count from 0`
+      `the key has ${versions.length} concurrent values, so sibling ${shows} does not exist: siblings are numbered from 0`
     )
   const headers = seen + header('Carillon-ETag', etag) + header('Carillon-TTL', ttlSecondsOf(shown, nowMs))
   if (shows !== 'siblings') {

@@ -60,7 +60,7 @@ const spellings: ReadonlyMap<string, string> = new Map([
   ['carillon-replace', 'use the subject kv.set'],
   ['context', 'use Carillon-Context'],
   ['ttl', 'use Carillon-TTL'],
-  ['content-encoding', 'send the value as it is to be stored'],
+  ['content-encoding', 'send the value exactly as it should be stored'],
   ['content-range', 'send the whole value'],
   ['nats-ttl', 'use Carillon-TTL'],
   ['nats-expected-last-subject-sequence', 'use Carillon-If-Match, or the subject kv.create'],
@@ -180,7 +180,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
       if (isFault(deadlineWallMs)) return deadlineWallMs
       given.lateness = { deadlineWallMs, ...given.lateness }
     } else if (lower === 'if-none-match') {
-      if (value !== '*') return badParameter(name, value, '*, since only HTTP takes ETags here')
+      if (value !== '*') return badParameter(name, value, '*, since this header accepts ETags only over HTTP')
       given.isCreate = true
     } else if (lower === 'carillon-context') {
       if (operation === 'get') continue
@@ -260,7 +260,7 @@ function unusedFault(kind: KvAction['kind'] | 'touch', { ifMatch, isCreate }: Gi
 
 function keyGiven(bucket: string, inSubject: string | undefined, inHeader: string | undefined): Key | Fault {
   if (inSubject !== undefined && inHeader !== undefined)
-    return fault('bad_request', `the key is given in both the subject and ${keyHeader}: end the subject at the bucket`)
+    return fault('bad_request', `the key is given in both the subject and ${keyHeader}: remove it from the subject`)
   if (inHeader !== undefined) {
     const bytes = keyBytesOf(inHeader, 'base64url')
     return isFault(bytes) ? bytes : keyOf(bucket, bytes)

@@ -129,7 +129,7 @@ export function natsDoorSpec(args: NatsDoorArguments, name = 'nats-door'): Actor
 function subscribe(state: State, context: DoorContext): void {
   const { connection, cluster, requestPrefix, silences } = state.args
   const kv = (error: Error | null, subject: string, message: Msg, absent?: string): void => {
-    if (error !== null) return context.log.warn({ error: error.message }, 'a subscription of the NATS door failed')
+    if (error !== null) return context.log.warn({ error: error.message }, 'a subscription for requests of NATS clients failed')
     const { data } = message
     const sent = headersOf(message)
     const isMalformed = sent !== undefined && isFault(sent)

@@ -73,7 +73,7 @@ export class RequestRelay {
     this.#targetPrefixes = [this.#anyHost]
     this.#forwarded = options.metrics.counter(
       'nats_requests_passed_on_total',
-      'Requests of NATS clients that this host passed on to others because its own threads took none'
+      'Requests of NATS clients that this host forwarded to other hosts because none of its own threads accepted them'
     )
     const { connection, requestPrefix, host, kinds } = options
     this.#progress = connection.subscribe(progressSubject(requestPrefix, host, kinds[0]!), {

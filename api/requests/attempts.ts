@@ -315,7 +315,7 @@ export class Attempts {
 
   close(): void {
     this.#wheel.close()
-    this.failAll('unavailable', 'the client was closed before the answer came')
+    this.failAll('unavailable', 'the client was closed before the reply arrived')
   }
 
   /** While the program was blocked, its requests could neither leave nor take their next step. */
@@ -455,7 +455,7 @@ export class Attempts {
     // On the wire, a budget of 0 would mean that there is no deadline.
     if (budgetMs <= 0 && request.isWrite) {
       this.figures.timeouts += 1
-      return this.#fail(request, withoutEffect(request, 'timeout', `it could not begin within ${timeoutMs} ms`))
+      return this.#fail(request, withoutEffect(request, 'timeout', `it could not be sent within ${timeoutMs} ms`))
     }
     // A program may work for long before its turn ends, so the budgets of its writes count from the flush.
     const isOfProgram = this.#options.waitsForRoom === true
@@ -514,11 +514,11 @@ export class Attempts {
   #undelivered(request: Request, reason: UndeliveredReason, nowMs: number): void {
     if (request.directRead !== undefined) return this.#askCoordinator(request, nowMs)
     const cause = causeOfUndelivered(reason)
-    const where = whereOf(request)
+    const where = whereOf(request, 'at')
     if (cause === undefined) {
       this.figures.timeouts += 1
-      this.#fail(request, withoutEffect(request, 'timeout', `it arrived after its timeout of ${request.timeoutMs} ms${where}`))
-    } else if (reason === 'overloaded') this.#retry(request, cause, `too many requests are waiting there${where}`, nowMs)
+      this.#fail(request, withoutEffect(request, 'timeout', `it arrived${where} after its timeout of ${request.timeoutMs} ms`))
+    } else if (reason === 'overloaded') this.#retry(request, cause, `too many requests are waiting${where}`, nowMs)
     else this.#retry(request, cause, `there is no such actor${where} (${reason})`, nowMs)
   }
 
@@ -591,7 +591,10 @@ export class Attempts {
     const { sentMs } = request
     if (coordinator.hasLost(sentMs, nowMs) || isLost(this.#cutMs, sentMs, nowMs)) {
       this.figures.lost += 1
-      return this.#fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
+      return this.#fail(
+        request,
+        unanswered(request, 'unavailable', `the connection was lost while waiting for a reply${whereOf(request)}`)
+      )
     }
     if (!this.#budget.isBusy(coordinator, sentMs, nowMs)) this.#stepAside(request)
     const goneAtMs = Math.max(coordinator.goneMs, this.#cutMs)

@@ -146,6 +146,6 @@ export function isTemporaryError(error: unknown): error is StoreError {
 export function asRefusal(error: unknown): never {
   if (!(error instanceof StoreError) || error.outcome === 'refused') throw error
   const detail =
-    error.outcome === undefined ? error.message : `nothing was changed, since a preparing write failed (${error.message})`
+    error.outcome === undefined ? error.message : `nothing was changed, since a preparatory write failed (${error.message})`
   throw errorOf({ ...error.fault, detail, outcome: 'refused' })
 }

@@ -176,7 +176,7 @@ type Code = 'timeout' | 'unavailable' | 'overloaded' | 'unauthorized'
 /** The request ends without a reply. A write that was sent may have been stored. */
 export function unanswered(request: Request, code: Code, why: string): StoreError {
   if (!request.isWrite || request.coordinator === undefined) return withoutEffect(request, code, why)
-  return errorOf(faultOf(request, code, `${why}: a replica may hold the write`, 'indeterminate'))
+  return errorOf(faultOf(request, code, `${why}: the write may have been stored on a replica`, 'indeterminate'))
 }
 
 /** The request ends, and certainly nothing was stored. */
@@ -196,7 +196,11 @@ function faultOf(request: Request, code: Code, why: string, outcome: 'refused' |
 export function ownDoubt(request: Request, why: Fault): Fault {
   const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
   if (!request.isResent || !isCondition) return why
-  return { ...why, detail: `${why.detail}; this may be the write itself, which was sent twice`, outcome: 'indeterminate' }
+  return {
+    ...why,
+    detail: `${why.detail}; this write was sent twice, so its first attempt may be the cause`,
+    outcome: 'indeterminate'
+  }
 }
 
 /** Adds the request's id to its error if hosts can look it up: they keep failures of this kind, or the request is traced. */
@@ -209,7 +213,7 @@ export function identifyFailure({ message, to, traceparent }: Request, error: Er
 
 /** The request got no place in its window in time. */
 export function noRoom({ message, timeoutMs }: Request): StoreError {
-  const detail = `${message.kind}: earlier calls left no room within the timeout of ${timeoutMs} ms: raise timeoutMs, or use batch`
+  const detail = `${message.kind}: timed out after ${timeoutMs} ms while queued behind earlier calls: raise timeoutMs, or use batch`
   return errorOf(fault('overloaded', detail, { outcome: 'refused' }))
 }
 
@@ -230,12 +234,12 @@ export function notTaken({ bytes: size }: Request): StoreError {
           size,
           outcome: 'refused'
         })
-      : fault('overloaded', 'too many bytes are waiting for the server: send less at once', { outcome: 'refused' })
+      : fault('overloaded', 'too many bytes are waiting to be sent to the server: send less at once', { outcome: 'refused' })
   )
 }
 
 /** Where the request was last sent, as text for people. */
-export function whereOf(request: Request): string {
+export function whereOf(request: Request, preposition: 'from' | 'at' = 'from'): string {
   const at = request.coordinator?.thread ?? request.to?.address
-  return at === undefined ? '' : ` from ${at}`
+  return at === undefined ? '' : ` ${preposition} ${at}`
 }

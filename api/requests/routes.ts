@@ -308,10 +308,12 @@ export class Routes {
     const { key, mode, ttlSeconds, contentType, value } = put
     if (contentType === mutationType && amountIn(value) !== undefined) return countsTooNew
     if (this.#wire >= wireOfSetsAndLocks) return undefined
-    const ttl = isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
+    const ttl = isWholeTtl(ttlSeconds) ? undefined : 'a fractional ttl or ttl=keep'
     const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? mode : ttl
     if (what === undefined) return undefined
-    return fault('bad_request', `some hosts run a release that has no ${what}: upgrade all hosts first`, { outcome: 'refused' })
+    return fault('bad_request', `some hosts run a release that does not support ${what}: upgrade all hosts first`, {
+      outcome: 'refused'
+    })
   }
 
   coordinator(thread: ThreadAddress): CoordinatorHandle | undefined {

@@ -107,9 +107,9 @@ export class SessionRead {
 
   get failure(): Fault {
     const detail = this.#isOutOfReach
-      ? 'the session has seen more than its token can name, in another datacenter or on hosts that stood in for the owners: begin a new session'
+      ? 'the session has seen more writes than its token can track, in another datacenter or on fallback hosts: start a new session'
       : this.#spansDatacenters
-        ? 'the session was used in another datacenter, so this read needs a quorum in each: retry once all can be reached, or begin a new session'
+        ? 'the session was used in another datacenter, so this read needs a quorum in each: retry once all can be reached, or start a new session'
         : 'the replicas that answered lack what this session has written or read: retry, or write with a higher w'
     return fault('quorum_unavailable', detail)
   }

@@ -102,7 +102,7 @@ t.test('Keyv: values are too large, and nothing listens to errors → one proces
   fits(
     t,
     warnings().map(({ args }) => args),
-    [[/^a value is not cached in the bucket pages.* limit of 10240/, { code: 'CARILLON_VALUE_TOO_LARGE' }]]
+    [[/^a value could not be cached in the bucket pages.* limit of 10240/, { code: 'CARILLON_VALUE_TOO_LARGE' }]]
   )
 })
 

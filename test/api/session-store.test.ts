@@ -189,14 +189,14 @@ t.test(
     t.equal(read.take(got), undefined)
     t.equal(read.next(1_000), 0)
     fits(t, read.options, { level: 'each_quorum' })
-    fits(t, read.failure, { detail: /needs a quorum in each.*begin a new session/ })
+    fits(t, read.failure, { detail: /needs a quorum in each.*start a new session/ })
     fits(t, read.take(got), { kind: 'got' })
     session.wrote(markOf(keys[0]!), undefined, context, { host: 1, isAway: false }, datacenterOf(view))
     session.forgetOne(datacenterOf(view))
     const other = new SessionRead(session, keys[1]!, {}, there, true)
     t.equal(other.take(got), undefined)
     t.equal(other.next(1_000), undefined)
-    fits(t, other.failure, { code: 'quorum_unavailable', detail: /begin a new session/ })
+    fits(t, other.failure, { code: 'quorum_unavailable', detail: /start a new session/ })
   }
 )
 

@@ -55,8 +55,7 @@ for (const [name, call] of Object.entries(inSeconds))
 
 const inMilliseconds: Readonly<Record<string, (store: TestStore, ms: number) => Promise<unknown>>> = {
   'a ttl in the bucket keyv': (store, ms) => createKeyv(store).set('k', 1, ms),
-  "the lifetime that maxAge or expires gives a session's cookie": (store, ms) =>
-    new SessionStore({ store }).set('k', sessionWith(ms)),
+  'the cookie lifetime set by maxAge or expires': (store, ms) => new SessionStore({ store }).set('k', sessionWith(ms)),
   'waitMs of a lock': async (store, waitMs) => (await store.lock('l', { waitMs })).release(),
   'the argument of advance': (store, ms) => store.advance(ms),
   'windowMs of a rate limit'(store, windowMs) {

@@ -71,11 +71,8 @@ t.test(
     fits(t, clientSettings({ servers: 'tls://h:1', tls: { ca: pem } }).tls, { ca: pem })
     t.same(clientSettings({ servers: 'tls://h:1' }).tls, {})
     t.equal(clientSettings({ servers: 'nats://h:1' }).tls, undefined)
-    t.throws(
-      () => clientSettings({ servers: 'nats://h:1', tls: { ca: '/etc/ca.pem' } }),
-      /tls\.ca has to be a PEM text.*not a path/
-    )
-    t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { cert: pem } }), /go together/)
+    t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { ca: '/etc/ca.pem' } }), /tls\.ca must be PEM text.*not a path/)
+    t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { cert: pem } }), /must be used together/)
     t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { pfx: 'x' } as never }), /tls\.pfx is unknown/)
   }
 )

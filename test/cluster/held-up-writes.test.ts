@@ -100,7 +100,7 @@ for (const [round, { name, before, parts }] of silences.entries()) {
       signal('SIGSTOP', before)
       await seesUp(2)
       const refusal = await Promise.any([1, 2, 3, 4].map(() => send(nats, 'kv.set.other.idle', 1)))
-      t.notMatch(refusal, /stood still/, 'an idle client is no silence')
+      t.notMatch(refusal, /was paused/, 'an idle client is no silence')
     }
     signal('SIGSTOP', ...parts)
     const isHostFrozen = [before, ...parts].includes('host')
@@ -147,7 +147,7 @@ for (const [round, { name, before, parts }] of silences.entries()) {
       [],
       'no key is undone'
     )
-    t.notMatch(patient.join(), /stood still/, 'no patient caller is refused')
+    t.notMatch(patient.join(), /was paused/, 'no patient caller is refused')
     t.equal(await store.bucket('orders').get(bucket), undefined, 'no job is written')
     t.notMatch(
       JSON.stringify(await ask(frozen.httpPort, '/api/v1/buckets')),

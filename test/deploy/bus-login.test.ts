@@ -44,7 +44,7 @@ t.test('connect: an invalid login or inbox prefix → refused by name', async t 
     t.throws(() => clientSettings({ servers, inboxPrefix } as ConnectOptions), /inboxPrefix/)
   for (const [options, message] of [
     [{ servers, authenticator: 'user.creds' }, /authenticator is not a function/],
-    [{ connection: Promise.resolve() }, /give the awaited result/],
+    [{ connection: Promise.resolve() }, /pass the awaited result/],
     [{ connection: null }, /not a NATS connection/],
     [{ connection: {}, servers }, /servers has no effect with connection/]
   ] as const)

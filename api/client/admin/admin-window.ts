@@ -54,7 +54,7 @@ export class AdminWindow {
         fail: error => (leave(), reject(error))
       }
       const timer = timeoutAfter(this.#clock, timeoutMs * waitShare, () =>
-        waiter.fail(noRoom(`earlier listings or admin requests left no room within the timeout of ${timeoutMs} ms`))
+        waiter.fail(noRoom(`timed out after ${timeoutMs} ms while queued behind other listings or admin requests`))
       )
       const stopListening = signal && onAbort(signal, () => waiter.fail(abortError(signal)))
       this.#waiting.add(waiter)

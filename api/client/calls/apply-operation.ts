@@ -80,7 +80,7 @@ function bytesOf(key: Key, operation: ValueOperation, limit: number): Uint8Array
   try {
     text = stringifyWithBigints(operation)
   } catch (error) {
-    throw badRequest(`the operation has no JSON form: ${(error as Error).message}`)
+    throw badRequest(`the operation cannot be serialized as JSON: ${(error as Error).message}`)
   }
   if (text === undefined) throw badRequest('the operation is undefined: use an object such as { increment: 1 }')
   for (const [name, argument] of Object.entries(operation ?? {})) checkContent(`the argument of ${name}`, argument)

@@ -112,7 +112,8 @@ function optionsOf(operation: Operation<unknown>, shared: BatchOptions | undefin
   if (options !== undefined) checkNames(options, names)
   for (const [name, value] of Object.entries(operation)) {
     if (name === 'op' || name === 'key' || name === 'options' || name === argument || value === undefined) continue
-    if ((options?.[name] ?? value) !== value) throw badRequest(`${name} differs beside the key and in options: give it once`)
+    if ((options?.[name] ?? value) !== value)
+      throw badRequest(`${name} has different values in the operation and in its options: set it in one place`)
     options = { ...options, [name]: value }
   }
   for (const [name, value] of Object.entries(shared ?? {}))

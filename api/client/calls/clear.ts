@@ -63,7 +63,7 @@ async function stepwise(
   { onProgress, timeoutMs, signal }: DropOptions,
   earlier: Earlier | undefined
 ): Promise<Cleared> {
-  if (onProgress !== undefined && typeof onProgress !== 'function') throw badRequest('onProgress has to be a function')
+  if (onProgress !== undefined && typeof onProgress !== 'function') throw badRequest('onProgress must be a function')
   checkAbort(signalOf({ signal }), 'refused')
   const stepMs = timeoutOf(timeoutMs, stepMsDefault)
   if (earlier !== undefined) await abortable({ signal }, earlier, () => false)

@@ -360,7 +360,7 @@ export class KeyOrder {
     }
     if (this.#hasWarned) return
     this.#hasWarned = true
-    const text = `an update or merge function took over ${this.#timeoutMs} ms, so later calls on its key went first`
+    const text = `an update or merge function took over ${this.#timeoutMs} ms, so later calls on its key were allowed to run first`
     process.emitWarning(`${text}: do slow work outside it, or raise the client's timeoutMs`, { code: 'CARILLON_SLOW_FUNCTION' })
   }
 
@@ -447,14 +447,14 @@ function timedOut({ key, timeoutMs }: KeyCall): Fault {
 }
 
 function batchTimedOut({ timeoutMs }: KeyCall): Fault {
-  return fault('timeout', `no operation of the batch was served for ${timeoutMs} ms, so this one was not sent: try again`)
+  return fault('timeout', `the batch made no progress for ${timeoutMs} ms, so this operation was not sent: try again`)
 }
 
 function overdue({ key, kind, timeoutMs }: KeyCall, { first, length }: KeyLine, nowMs: number): Fault {
   const size = Math.round(nowMs - first!.sinceMs)
   const counting = kind === 'update' ? 'use increment if the updates add to a number, ' : ''
   const detail =
-    `${length} calls wait for their turn on the key ${shownKey(key)}, the first for ${size} ms, over the timeout of ` +
+    `${length} calls are queued on the key ${shownKey(key)}, and the first has waited ${size} ms, longer than the timeout of ` +
     `${timeoutMs} ms: ${counting}read the key with { ordered: false }, make fewer calls on it, or raise timeoutMs`
   return fault('overloaded', detail, { limit: timeoutMs, size })
 }

@@ -40,12 +40,12 @@ function ask(connection: ServerConnection, subject: string, payload = ''): Promi
 /** What a client needs from another account, for error messages. */
 export function importsText(settings: ClientSettings): string {
   const { cluster } = settings
-  return `from another account, import the services ${ringSubject(cluster)} and ${clientDoorWildcard(cluster)}, and ${streamText(settings)}; ${page}`
+  return `if this client uses another NATS account, import the services ${ringSubject(cluster)} and ${clientDoorWildcard(cluster)}, and ${streamText(settings)}; ${page}`
 }
 
 /** All of `_INBOX.>` must not be exported, since it has the replies to all other clients. */
 function streamText({ inboxPrefix }: ClientSettings): string {
-  return inboxPrefix === undefined ? 'the stream of an inboxPrefix, which replaces _INBOX' : `the stream ${inboxPrefix}.>`
+  return inboxPrefix === undefined ? 'the stream of a custom inboxPrefix (used instead of _INBOX)' : `the stream ${inboxPrefix}.>`
 }
 
 /**
@@ -71,7 +71,7 @@ export async function missingRing(
   if ((await ask(connection, ring)) !== 'unheard') return undefined
   if (hasHost) return fault('forbidden', `${ring} does not reach the hosts: ${importsText(settings)}`)
   if (awaitsHost) return undefined
-  const unheard = fault('unavailable', `nothing listens on ${ring}: start a host, or, ${importsText(settings)}`)
+  const unheard = fault('unavailable', `nothing listens on ${ring}: start a host or, ${importsText(settings)}`)
   return withOtherCluster(unheard, connection, cluster)
 }
 
@@ -111,7 +111,7 @@ export async function missingAccess(
     }
     if (answers.has('unheard')) return refusal(`${door} does not reach the hosts: ${importsText(settings)}`)
     return refusal(
-      `replies to ${prefix}.> do not arrive: allow the hosts to publish there, and from another account import ${streamText(settings)}; ${page}`
+      `replies to ${prefix}.> do not arrive: allow the hosts to publish there, and if this client uses another NATS account, import ${streamText(settings)}; ${page}`
     )
   } finally {
     subscription.unsubscribe()

@@ -108,7 +108,7 @@ export function tokenAt(
         else fail('unavailable', typeof detail === 'string' ? detail : 'unknown reply')
       })
     })
-    sent.on('timeout', () => sent.destroy(new Error('no answer in time')))
+    sent.on('timeout', () => sent.destroy(new Error('the request timed out')))
     sent.on('error', error => fail('unavailable', error.message))
     sent.end()
   })

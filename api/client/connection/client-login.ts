@@ -33,10 +33,13 @@ function givenLogin(options: LoginOptions): NatsLogin {
   const user = secret('user', options.user)
   const password = secret('password', options.password)
   if (token !== undefined && (user !== undefined || password !== undefined))
-    throw badRequest('token and user or password exclude each other: give only one')
-  if ((user === undefined) !== (password === undefined)) throw badRequest('user and password go together: give both or neither')
+    throw badRequest('token and user or password cannot be used together: pass only one')
+  if ((user === undefined) !== (password === undefined))
+    throw badRequest('user and password must be used together: pass both or neither')
   if (authenticator !== undefined && [authenticator].flat().some(each => typeof each !== 'function'))
-    throw badRequest('authenticator is not a function: give one of the NATS library, such as credsAuthenticator(bytes)')
+    throw badRequest(
+      'authenticator is not a function: pass an authenticator from the NATS library, such as credsAuthenticator(bytes)'
+    )
   // The hosts' own servers take a token as a password.
   return { user: token === undefined ? user : (loginOf(token) ?? tokenUser), password: token ?? password, token, authenticator }
 }
@@ -47,8 +50,8 @@ function borrowedLogin(options: LoginOptions, connection: ApplicationConnection)
   )
   if (other !== undefined) throw badRequest(`${other} has no effect with connection, which is already logged in: remove it`)
   if ((['request', 'status', 'isClosed', 'getServer'] as const).some(name => typeof connection?.[name] !== 'function'))
-    throw badRequest('connection is not a NATS connection: give the awaited result of the NATS library’s connect')
-  if (connection.isClosed()) throw badRequest('connection is closed: give an open one')
+    throw badRequest('connection is not a NATS connection: pass the awaited result of the NATS library’s connect()')
+  if (connection.isClosed()) throw badRequest('connection is closed: pass an open one')
   // Both versions of the library keep their options here. The cluster's users name themselves in subjects.
   const { user, pass, inboxPrefix } = (connection as { readonly options?: Partial<Record<string, string>> }).options ?? {}
   return { connection, user, password: pass, inboxPrefix: inboxPrefix || undefined }

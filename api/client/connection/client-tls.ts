@@ -40,26 +40,26 @@ const freshMs = 100
 export function clientTls(given: TlsOptions | undefined, servers: readonly string[]): TlsMaterial | undefined {
   if (given === undefined) return servers.some(server => server.startsWith('tls://')) ? {} : undefined
   if (typeof given !== 'object' || given === null)
-    throw badRequest(`tls is not an object: give one with any of ${names.join(', ')}`)
+    throw badRequest(`tls is not an object: pass an object with any of ${names.join(', ')}`)
   const { handshakeFirst = false, ...sources } = given
   if (typeof handshakeFirst !== 'boolean') throw bad('tls.handshakeFirst', handshakeFirst, 'true or false')
   const unknown = Object.keys(sources).find(name => !names.includes(name))
-  if (unknown !== undefined) throw badRequest(`tls.${unknown} is unknown: there are ${names.join(', ')}`)
+  if (unknown !== undefined) throw badRequest(`tls.${unknown} is unknown: expected one of ${names.join(', ')}`)
   const files = parts.flatMap((part): Files => {
     const [text, path] = [sources[part], sources[`${part}File`]]
     if (text !== undefined && (typeof text !== 'string' || !text.includes(pemStart)))
       throw badRequest(
-        `tls.${part} has to be a PEM text (a string with a line -----BEGIN …), not a path: give a path as tls.${part}File`
+        `tls.${part} must be PEM text (a string with a -----BEGIN … line), not a path: use tls.${part}File for a path`
       )
     if (path === undefined) return []
-    if (text !== undefined) throw badRequest(`tls.${part} and tls.${part}File exclude each other: give only one`)
+    if (text !== undefined) throw badRequest(`tls.${part} and tls.${part}File cannot be used together: pass only one`)
     if (typeof path !== 'string' || path === '' || path.includes(pemStart) || path.startsWith(btoa('-----BEGI')))
-      throw badRequest(`tls.${part}File has to be a path, as a string: give a PEM text as tls.${part}`)
+      throw badRequest(`tls.${part}File must be a string with a path: use tls.${part} for PEM text`)
     return [[part, resolve(path)]]
   })
   const { ca, cert, key, certFile, keyFile } = sources
   if (((cert ?? certFile) === undefined) !== ((key ?? keyFile) === undefined))
-    throw badRequest('tls.cert and tls.key go together, as texts or files: give both or neither')
+    throw badRequest('tls.cert and tls.key (or their files) must be used together: pass both or neither')
   const fixed = { ca, cert, key, ...(handshakeFirst ? { handshakeFirst } : {}) }
   return files.length === 0 ? fixed : following(fixed, files)
 }
@@ -99,11 +99,11 @@ function renewed(before: TlsMaterial, files: Files): TlsMaterial {
 
 /** What a secure context accepts, although it is half of a renewal. */
 function flawsOf(material: TlsMaterial): string[] {
-  const cut = parts.filter(part => isCutOff(material[part] ?? '')).map(part => `the ${part} is cut off`)
+  const cut = parts.filter(part => isCutOff(material[part] ?? '')).map(part => `the ${part} is truncated`)
   const { cert, key } = material
   // A context compares the two only if they are of one kind, such as RSA.
   const fits = cert === undefined || key === undefined || new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
-  return fits ? cut : [...cut, 'the key is not that of the certificate']
+  return fits ? cut : [...cut, 'the key does not match the certificate']
 }
 
 /** Whether the last block has begun, but not ended. Comments between blocks do not count. */
@@ -113,7 +113,7 @@ function isCutOff(text: string): boolean {
 }
 
 function unusableText(files: Files, why: string): string {
-  return `${files.map(([, path]) => path).join(', ')} cannot be used for TLS (${why}): give whole certificates and the matching key`
+  return `${files.map(([, path]) => path).join(', ')} cannot be used for TLS (${why}): provide complete certificates and the matching key`
 }
 
 /** @throws {BadRequest} a file cannot be read, or the texts do not work together */
@@ -149,7 +149,7 @@ export function expiryText({ cert }: TlsMaterial = {}): string | undefined {
   try {
     const expiresMs = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo)
     if (expiresMs > realWallMs()) return undefined
-    return `the certificate of this client expired at ${new Date(expiresMs).toISOString()}: renew it, and give it as tls.certFile`
+    return `the certificate of this client expired at ${new Date(expiresMs).toISOString()}: renew it, and pass it as tls.certFile`
   } catch {
     // The attempt to connect has failed with the parser's error.
     return undefined

@@ -249,17 +249,17 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
   if (error instanceof StoreError) return error
   const { message } = error as Error
   if (isRefusal(error)) {
-    const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: give a valid token, or user and password, or the credentials of your own NATS servers`
+    const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: pass a valid token, a user and password, or the credentials for your own NATS servers`
     return errorOf(fault('unauthorized', detail))
   }
   const code = tlsFailureOf(error as Error)
   if (code !== undefined && code !== 'not offered') {
-    const detail = `${servers.join(', ')}: no TLS between this client and the server (${code}, ${message}): give tls.ca, the authority of the cluster’s certificates, and an address that they are for`
+    const detail = `${servers.join(', ')}: the TLS handshake failed (${code}, ${message}): set tls.ca to the CA that signed the cluster’s certificates, and use an address that they are valid for`
     return Object.assign(errorOf(fault('unavailable', detail)), { cause: error })
   }
   if (code === 'not offered')
     return errorOf(
-      fault('unavailable', `${servers.join(', ')} does not offer TLS: to connect without it, write nats:// and omit tls`)
+      fault('unavailable', `${servers.join(', ')} does not offer TLS: to connect without it, use nats:// and omit tls`)
     )
   const unreached = errorOf(fault('unavailable', `no server answers at ${servers.join(', ')}: ${message}`))
   unreached.cause = error

@@ -83,7 +83,7 @@ export class HostsTime {
         else reject(error)
       }
       const timer = timeoutAfter(this.#clock, timeoutMs, () => {
-        const detail = `this machine has slept or its clock was set, and no host has told the time within ${timeoutMs} ms: try again`
+        const detail = `this machine was suspended or its clock was changed, and no host reported the current time within ${timeoutMs} ms: try again`
         end(errorOf(fault('timeout', detail, { outcome: 'refused' })))
       })
       this.#waiting.add(end)

@@ -20,7 +20,7 @@ const examineAfterMs = 1_000
 const answerMsMax = 1_000
 
 export function wrongPortError(wrong: readonly string[]): StoreError {
-  return errorOf(fault('unavailable', `${wrong.join('; ')}: give the NATS port of a host (nats.port, 7420 by default)`))
+  return errorOf(fault('unavailable', `${wrong.join('; ')}: use the NATS port of a host (nats.port, 7420 by default)`))
 }
 
 /**

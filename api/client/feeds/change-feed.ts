@@ -325,7 +325,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     this.#hasWarned = true
     return process.emitWarning(`a feed of the bucket ${gap.bucket} has a gap, and may have missed deletes: ${gap.why}`, {
       code: 'CARILLON_FEED_GAP',
-      detail: 'All existing keys follow. Pass onGap to changes() to handle gaps.'
+      detail: 'The feed now delivers all existing keys. Pass onGap to changes() to handle gaps.'
     })
   }
 
@@ -359,14 +359,14 @@ function checkOptions(options: ChangesOptions): void {
       `since has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
     )
   if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
-    throw badRequest(`prefix has to be a text of at most ${limits.keyBytesMax} bytes`)
+    throw badRequest(`prefix must be a string of at most ${limits.keyBytesMax} bytes`)
   for (const callback of [onGap, onCurrent])
-    if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent have to be functions')
+    if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent must be functions')
   if (group !== undefined && (typeof group !== 'string' || !isToken(group)))
-    throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
+    throw badRequest('group must be 1 to 64 of A-Z a-z 0-9 _ -')
   if (start !== undefined && start !== 'now' && start !== sinceFirst) throw bad('start', start, 'now or first')
   if (handlerTimeoutMs !== undefined) wholeNumber('handlerTimeoutMs', handlerTimeoutMs, 1, handlerTimeoutMsMax)
-  if (group === undefined && start !== undefined) throw badRequest('start says where a new group begins: add group, or use since')
+  if (group === undefined && start !== undefined) throw badRequest('start applies only to a new group: add group, or use since')
   if (group === undefined && handlerTimeoutMs !== undefined)
     throw badRequest('handlerTimeoutMs applies only to a group: add group, or leave it out')
 }

@@ -164,7 +164,11 @@ export class LockClaim {
     this.#failures = 0
     if (this.#state === 'releasing') return this.#next()
     const isNew = this.#state === 'taking'
-    if (term.isOver) return this.#retry(0, this.#fault('timeout', 'took longer to write than it lasts: raise its ttl'))
+    if (term.isOver)
+      return this.#retry(
+        0,
+        this.#fault('timeout', 'expired before the write that acquires or renews it had completed: raise its ttl')
+      )
     this.#state = 'held'
     this.#term = term
     this.#expiry?.cancel()

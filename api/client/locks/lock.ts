@@ -229,8 +229,8 @@ function checked(name: unknown, options: LockOptions) {
   const { ttl = ttlDefault, waitMs = waitMsDefault } = options
   const { lockSecondsMin: min, lockSecondsMax: max } = limits
   if (typeof ttl !== 'number' || !(ttl >= min && ttl <= max))
-    throw bad('ttl', ttl, `seconds from ${min} to ${max}${unixTimeHint(ttl)}`)
-  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw bad('waitMs', waitMs, 'milliseconds from 0, or Infinity')
+    throw bad('ttl', ttl, `a number of seconds from ${min} to ${max}${unixTimeHint(ttl)}`)
+  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw bad('waitMs', waitMs, '0 or more milliseconds, or Infinity')
   checkMilliseconds(waitMs, 'waitMs of a lock')
   return { ttl, waitMs, signal: signalOf(options) }
 }

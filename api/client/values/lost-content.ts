@@ -18,7 +18,7 @@ export function checkContent(what: string, value: unknown): void {
   const type = lostTypeOf(value)
   if (type === undefined) return
   const advice = type === 'Promise' ? 'await it first' : 'convert it to plain data first'
-  throw badRequest(`${what} (${type}) has no JSON form: ${advice}`)
+  throw badRequest(`${what} (${type}) cannot be serialized as JSON: ${advice}`)
 }
 
 /** Warns of members that are stored as `{}`. They are not refused, since a program may not need them. */
@@ -47,7 +47,7 @@ function warnOfMembers(value: unknown, typeOf: (member: unknown, isElement: bool
 }
 
 function warn(what: string, type: string): void {
-  const text = `${what} (${type}) of a value has no JSON form, so its content is not stored: convert it to plain data first`
+  const text = `${what} (${type}) of a value cannot be serialized as JSON, so its content is not stored: convert it to plain data first`
   if (warned.has(text) || warned.size >= warningsMax) return
   warned.add(text)
   process.emitWarning(text, { code: 'CARILLON_LOST_CONTENT' })

@@ -69,5 +69,5 @@ async function callWithTimeout(merge: MergeFunction<unknown>, values: readonly u
 }
 
 function tookTooLong(timeoutMs: number): Error {
-  return new Error(`it did not end within ${timeoutMs} ms`)
+  return new Error(`it did not finish within ${timeoutMs} ms`)
 }

@@ -52,9 +52,9 @@ export async function trialOf<T>(
     const bytes = Buffer.from(bytesOf(merged))
     const givesSameResult = async (given: readonly T[]) => bytes.equals(bytesOf(await run(given)))
     // If the result varied, clients would keep overwriting each other's results.
-    if (!(await givesSameResult(values))) return { key, values, merged, problem: 'it returns another value each time' }
+    if (!(await givesSameResult(values))) return { key, values, merged, problem: 'it returns a different value each time' }
     if (!(await givesSameResult(values.toReversed())))
-      return { key, values, merged, problem: 'it returns another value if the values come in another order' }
+      return { key, values, merged, problem: 'its result depends on the order of the values' }
     return { key, values, merged }
   } catch (error) {
     return { key, values, problem: error instanceof Error ? error.message : String(error) }

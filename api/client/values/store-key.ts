@@ -17,7 +17,8 @@ export function keyIn(bucket: string, key: StoreKey): Key {
       throw badRequest('the key contains half of a surrogate pair, which has no UTF-8 encoding: pass the key as Uint8Array')
     return keyOfText(bucket, key)
   }
-  if (!(key instanceof Uint8Array)) throw badRequest(`a key is a string or Uint8Array, not ${key === null ? 'null' : typeof key}`)
+  if (!(key instanceof Uint8Array))
+    throw badRequest(`a key must be a string or Uint8Array, not ${key === null ? 'null' : typeof key}`)
   const wrong = keyFault(key.length)
   if (wrong !== undefined) throw errorOf(wrong)
   return keyOf(bucket, key)

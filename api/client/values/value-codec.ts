@@ -44,9 +44,9 @@ export class JsonCodec implements ValueCodec<unknown> {
         return { bytes: new Uint8Array(value.buffer, value.byteOffset, value.byteLength), contentType: bytesType }
       if (isArrayBuffer(value)) return { bytes: new Uint8Array(value), contentType: bytesType }
       if (value instanceof Map || value instanceof Set)
-        throw badRequest('a Map or Set has no JSON form: store an object or an array, or give the bucket a codec')
+        throw badRequest('a Map or Set cannot be serialized as JSON: store an object or an array, or give the bucket a codec')
     } else if (typeof value === 'number' && !Number.isFinite(value)) {
-      throw badRequest(`${value} has no JSON form: store a finite number, or give the bucket a codec`)
+      throw badRequest(`${value} cannot be serialized as JSON: store a finite number, or give the bucket a codec`)
     }
     checkContent('the value', value)
     const json = jsonOf(value, this.bigints)
@@ -87,7 +87,9 @@ export class JsonCodec implements ValueCodec<unknown> {
     const choice = /^-?\d+$/.test(text)
       ? 'open the bucket with { bigints: true } to get such integers as BigInt'
       : 'read it with getBytes and store it with putBytes, or give the bucket a codec'
-    throw badRequest(`${what} is ${number}, which a JavaScript number cannot hold, so this write would change it: ${choice}`)
+    throw badRequest(
+      `${what} is ${number}, which a JavaScript number cannot represent exactly, so this write would change it: ${choice}`
+    )
   }
 }
 
@@ -106,11 +108,11 @@ function jsonOf(value: unknown, bigints: boolean): string {
   try {
     text = bigints ? stringifyWithBigints(value) : JSON.stringify(value)
   } catch (error) {
-    throw badRequest(`the value has no JSON form: ${(error as Error).message}`)
+    throw badRequest(`the value cannot be serialized as JSON: ${(error as Error).message}`)
   }
   if (text === undefined)
     throw badRequest(
-      `${typeof value === 'undefined' ? 'undefined' : `a ${typeof value}`} has no JSON form: store null, or delete the key`
+      `${typeof value === 'undefined' ? 'undefined' : `a ${typeof value}`} cannot be serialized as JSON: store null, or delete the key`
     )
   return text
 }

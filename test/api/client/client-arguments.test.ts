@@ -15,8 +15,8 @@ t.test('arguments: a value that JSON would empty, or a ttl that is not a number 
     runInNewContext('new Set([1])')
   ]
   for (const value of values) {
-    fits(t, await errorOf(bucket.put('k', value)), { code: 'bad_request', message: /has no JSON form/ })
-    fits(t, await errorOf(bucket.apply('k', { set: value })), { code: 'bad_request', message: /has no JSON form/ })
+    fits(t, await errorOf(bucket.put('k', value)), { code: 'bad_request', message: /cannot be serialized as JSON/ })
+    fits(t, await errorOf(bucket.apply('k', { set: value })), { code: 'bad_request', message: /cannot be serialized as JSON/ })
   }
   for (const ttl of [Number.NaN, null, '', '60', false] as never[])
     fits(t, await errorOf(bucket.put('k', 1, { ttl })), { message: /^ttl is/ })
@@ -58,7 +58,7 @@ t.test(
     fits(t, await run(bucket.batch([{ op: 'apply', key: 'k', operation }])), [{ ok: false, error: refusal }])
     const circular: unknown[] = []
     circular.push(circular)
-    fits(t, await errorOf(bucket.apply('k', { add: circular })), { code: 'bad_request', message: /has no JSON form/ })
+    fits(t, await errorOf(bucket.apply('k', { add: circular })), { code: 'bad_request', message: /cannot be serialized as JSON/ })
     t.throws(() => bucket.changes({ since: 'A'.repeat(2_000_000) }), /since has 2000000 characters/)
     t.same(cluster.requests, [])
   }

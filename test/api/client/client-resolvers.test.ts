@@ -92,7 +92,7 @@ t.test(
       [
         ['cart', 'carts', 'k', 'no idea'],
         ['cart', 'carts', 'k', /returned undefined/],
-        ['cart', 'carts', 'k', /did not end within 20 ms/]
+        ['cart', 'carts', 'k', /did not finish within 20 ms/]
       ]
     )
     for (const [name, merge, options] of [
@@ -124,9 +124,9 @@ t.test('trial: functions in modules → what they return; one that never ends is
     await run(tried(good!)),
     ['a', 'b'].map(key => ({ key, values: [['bread'], ['milk']], merged: ['bread', 'milk'] }))
   )
-  fits(t, await run(tried(random!)), [{ problem: /another value each time/ }, { key: 'b' }])
-  fits(t, await run(tried(first!)), [{ merged: ['bread'], problem: /another order/ }, { key: 'b' }])
-  fits(t, await run(tried(endless!, 2_000)), [{ problem: /did not end within 2000 ms/ }, { key: 'b' }])
+  fits(t, await run(tried(random!)), [{ problem: /a different value each time/ }, { key: 'b' }])
+  fits(t, await run(tried(first!)), [{ merged: ['bread'], problem: /depends on the order/ }, { key: 'b' }])
+  fits(t, await run(tried(endless!, 2_000)), [{ problem: /did not finish within 2000 ms/ }, { key: 'b' }])
   t.ok(cluster.requests.every(({ request }) => request.kind === 'get'))
   await store.close()
 })

@@ -138,9 +138,9 @@ t.test('client: TLS files are unusable → refused at the start; later, the prev
   const before = { ...tls }
   const refuses = (given: TlsOptions, message: RegExp) =>
     throwsWith(t, () => clientTls(given, []), { code: 'bad_request', message })
-  refuses({ ...own, ca: before.ca }, /exclude each other/)
-  refuses({ certFile: own.certFile }, /go together/)
-  refuses({ ...own, keyFile: before.key }, /^tls.keyFile has to be a path, as a string: give a PEM text as tls.key$/)
+  refuses({ ...own, ca: before.ca }, /cannot be used together/)
+  refuses({ certFile: own.certFile }, /must be used together/)
+  refuses({ ...own, keyFile: before.key }, /^tls.keyFile must be a string with a path: use tls.key for PEM text$/)
   refuses({ caFile: own.keyFile }, /cannot be used for TLS/)
 
   cpSync(next.certFile, own.certFile)
@@ -165,8 +165,8 @@ t.test(
     const [ca, nextCa] = [readFileSync(own.caFile, 'utf8'), readFileSync(next.caFile, 'utf8')]
     const otherKey = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
     const flaws = [
-      [own.caFile, ca + nextCa.slice(0, 200), /the ca is cut off/],
-      [own.keyFile, otherKey, /not that of the certificate/]
+      [own.caFile, ca + nextCa.slice(0, 200), /the ca is truncated/],
+      [own.keyFile, otherKey, /does not match the certificate/]
     ] as const
     writeFileSync(own.caFile, `${ca}# Each block begins with -----BEGIN CERTIFICATE-----\n`)
     clientTls(own, [])

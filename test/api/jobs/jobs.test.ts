@@ -224,10 +224,10 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   const refuses = (call: Promise<unknown>, message: RegExp, code = 'bad_request') => rejectsWith(t, call, { code, message })
   for (const delay of [-1, Number.NaN, 1e12, '5', null]) await refuses(set('a', 'mail', { delay } as never), /^delay is/)
   for (const at of [new Date(Number.NaN), 1_800_000_000, 1e15, 'noon']) await refuses(set('a', 'mail', { at } as never), /^at is/)
-  await refuses(set('a', 'mail', { delay: 1, at: new Date() } as never), /exclude each other/)
+  await refuses(set('a', 'mail', { delay: 1, at: new Date() } as never), /cannot be used together/)
   await refuses(set('a', 'mail', new Date() as never), /at: date/)
   await refuses(set('a', 'two words'), /name of a job/)
-  await refuses(set('a', 'mail', {}, new Uint8Array(1)), /is bytes/)
+  await refuses(set('a', 'mail', {}, new Uint8Array(1)), /is binary/)
   await refuses(set('a', 'mail', {}, 'x'.repeat(10_000)), /over the limit of 10240: raise pairBytesMax/, 'too_large')
   await refuses(
     orders.update('a', (_, jobs) => jobs.set('mail', 1)),
@@ -235,21 +235,21 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   )
   await refuses(
     orders.update('a', () => 1, { ttl: 5 } as never),
-    /no ttl/
+    /cannot have a ttl/
   )
   await refuses(
     orders.update('a', () => 1, { signal: AbortSignal.abort() }),
     /before anything/,
     'aborted'
   )
-  await refuses(work({}), /no handlers/)
+  await refuses(work({}), /without handlers/)
   await refuses(work({ mail() {} }, { concurrency: 0 }), /^concurrency/)
   await refuses(store.bucket('orders').configure({ ttl: 5 }), /jobs and a ttl/)
   await refuses(store.bucket('orders').configure({ jobs: null }), /keeps them/)
   await refuses(store.bucket('_jobs-orders').configure({ ttl: 5 }), /reserved/)
   let late!: JobChanges<AnyJobs>
   await orders.update('a', (_, jobs) => void (late = jobs))
-  t.throws(() => late.set('mail', 1), /has returned/)
+  t.throws(() => late.set('mail', 1), /has already returned/)
   t.same(await stored(), [])
   await store.bucket('orders').set('raw', new Uint8Array([255]))
   for (const call of [() => set('raw', 'mail'), () => orders.get('raw')]) await refuses(call(), /^the key "raw" .* not JSON/)

@@ -52,7 +52,7 @@ t.test('a client starts', async t => {
     const kinds = { httpPort: 'an HTTP', opsPort: 'an HTTP', monitorPort: 'an HTTP', routePort: 'a route' } as const
     const checks = Object.entries(kinds).flatMap(([name, kind]) => {
       const server = at(ports[name as keyof typeof kinds])
-      const message = `${server} is ${kind} port: give the NATS port of a host (nats.port, 7420 by default)`
+      const message = `${server} is ${kind} port: use the NATS port of a host (nats.port, 7420 by default)`
       return [program, command].map(start => rejectsWith(t, start(server), { code: 'unavailable', message }))
     })
     await Promise.all(checks)
@@ -96,7 +96,7 @@ t.test('a client starts', async t => {
 
   await t.test('null as options → an error that says so', async t => {
     const store = await host!.store()
-    const message = 'options are an object, not null'
+    const message = 'options must be an object, not null'
     for (const call of [
       connect(null!),
       store.bucket('b').set('k', 1, null!),

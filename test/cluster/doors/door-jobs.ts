@@ -16,7 +16,7 @@ const refusals: readonly (readonly [string, number, RegExp])[] = [
   ['{"op":"write","key":"bad"}', 400, /no "value"/],
   ['{"op":"get","key":"\\ud800"}', 400, /surrogate/],
   [write('"ttl":5'), 400, /unknown member "ttl"/],
-  [write('"create":true,"if_match":"*"'), 400, /exclude each other/],
+  [write('"create":true,"if_match":"*"'), 400, /cannot be used together/],
   [write('"if_match":""'), 400, /"if_match"/],
   [write('"if_match":"*"'), 412, /has no value/],
   [write('"jobs":{"a b":{}}'), 400, /name of a job/],

@@ -197,7 +197,7 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
       [login('NO_INBOX'), 'forbidden', 'import the stream _INBOX_billing.>'],
       [login('NO_RING'), 'forbidden', 'carillon.ring does not reach'],
       [login('NOTHING'), 'unavailable', 'import the services carillon.ring and carillon.c.*.*.~'],
-      [{ ...login('BILLING'), inboxPrefix: '_INBOX' }, 'forbidden', 'the stream of an inboxPrefix'],
+      [{ ...login('BILLING'), inboxPrefix: '_INBOX' }, 'forbidden', 'the stream of a custom inboxPrefix'],
       [{ ...login('STORE', 'shop'), inboxPrefix: '_INBOX_other' }, 'forbidden', 'subscribe to _INBOX_other.>']
     ] as const
     for (const library of [undefined, ...Object.values(libraries)]) {
