@@ -114,7 +114,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       expired: counted('expired')
     }
     this.metrics.observe('actors', 'Actors on this thread', () => this.#cells.size)
-    this.metrics.observe('timers', 'Timers that are pending', () => this.timers.waiting)
+    this.metrics.observe('timers', 'Pending timers', () => this.timers.waiting)
     this.#bus?.listen(this)
   }
 

@@ -20,7 +20,7 @@ const countsMax = 64
 const explanations: Readonly<Record<UndeliveredReason | LossReason, string>> = {
   overloaded: 'a mailbox or the bus is full, or the message is too large; send less at a time, or raise mailboxMax',
   'no-such-actor': 'no actor of that name is running',
-  'stale-incarnation': 'the actor ended before it came to the message',
+  'stale-incarnation': 'the actor ended before it could handle the message',
   expired: 'its deadline has passed',
   unreachable: 'its thread is not reachable'
 }

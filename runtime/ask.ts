@@ -18,9 +18,9 @@ export type Reply<M, K> = M extends { readonly kind: infer Kinds; readonly reply
 
 const failures = {
   'no-such-actor': 'no actor of that name is running',
-  'stale-incarnation': 'the actor ended before it came to the message',
+  'stale-incarnation': 'the actor ended before it could handle the message',
   overloaded: 'a mailbox or the bus is full, or the message is too large',
-  crashed: 'the actor ended while it handled the message',
+  crashed: 'the actor ended while handling the message',
   unreachable: 'its thread is not reachable',
   timeout: 'no reply in time',
   stopped: 'the system that asked has stopped'
@@ -126,7 +126,7 @@ export class Asks {
           'overloaded',
           to,
           kind,
-          `${limits.asksPerThreadMax} asks of this thread are waiting, which is the limit`
+          `${limits.asksPerThreadMax} asks are pending on this thread, which is the limit`
         )
       this.#incarnation ||= this.#host.nextIncarnation()
       const id = ++this.#lastId

@@ -145,7 +145,8 @@ function checkOptions(options: SystemOptions): void {
   if (options.nats !== undefined && options.host === undefined)
     throw new RangeError('nats is set, but host is not: give each process a name of its own')
   for (const [name, thread] of Object.entries(options.threads ?? {})) {
-    if (name === mainThread) throw new RangeError(`${mainThread} is the name of this thread: give the worker thread another`)
+    if (name === mainThread)
+      throw new RangeError(`${mainThread} is the name of this thread: give the worker thread a different name`)
     if (!(thread instanceof URL || thread?.module instanceof URL))
       throw new TypeError(`the module of the thread ${name} is not a URL: use new URL('./${name}.js', import.meta.url)`)
   }

@@ -352,7 +352,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#stalled !== undefined) return this.#stalled
     const [what, limit, reached] =
       bytes < this.#memoryBytesMax ? ['log', this.#logBytesMax, logBytes] : ['memory table', this.#memoryBytesMax, bytes]
-    const detail = `the ${what} holds ${reached} bytes, the limit is ${limit}, until the table writer has caught up: try again later`
+    const detail = `the ${what} is full (${reached} bytes, limit ${limit}) until the table writer catches up: try again later`
     return fault('overloaded', detail, { limit, size: reached, outcome: 'refused' })
   }
 

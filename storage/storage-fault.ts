@@ -11,7 +11,7 @@ export function storageFault(error: unknown, doing: string, indeterminate: boole
   const full = code === 'ENOSPC' || code === 'EDQUOT' || code === 28 || /no space left|MDB_MAP_FULL|disk quota/i.test(text)
   return fault(
     full ? 'storage_full' : 'storage_failed',
-    full ? `${doing}: the disk is full (${text}): free some space, and writes resume by themselves` : `${doing}: ${text}`,
+    full ? `${doing}: the disk is full (${text}): free some space, and writes will resume automatically` : `${doing}: ${text}`,
     { outcome: indeterminate ? 'indeterminate' : 'refused' }
   )
 }

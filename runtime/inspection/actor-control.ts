@@ -73,7 +73,7 @@ export class ActorControl {
   #suspend(cell: ActorCell, seconds: number, isForced: boolean): ActorAnswer | Fault {
     const { name, spec } = cell
     const { effect = '', isRefused = false } = spec.suspension ?? {}
-    if (isRefused) return fault('bad_request', `${name} is never suspended, because ${effect}`)
+    if (isRefused) return fault('bad_request', `${name} cannot be suspended, because ${effect}`)
     if (effect !== '' && !isForced)
       return fault('bad_request', `while ${name} is suspended, ${effect}: repeat the request with force if you want this`)
     if (!cell.alive) return fault('unavailable', `${name} is not running: try again in a moment`)
@@ -110,13 +110,13 @@ export class ActorControl {
     const last = this.#watches.get(name)
     if (last !== undefined && last.endedMs === undefined) {
       const leftS = Math.max(1, Math.ceil(last.leftMs / 1_000))
-      return fault('already_running', `${name} is already watched: read that watch, or retry in ${leftS} s`, {
+      return fault('already_running', `${name} is already being watched: read that watch, or retry in ${leftS} s`, {
         limit: 1,
         size: 1
       })
     }
     if (last === undefined && this.#watches.size >= limits.watchesMax) {
-      const detail = `${limits.watchesMax} actors of ${this.#system.thread} are watched, which is the limit: retry in a minute`
+      const detail = `${limits.watchesMax} actors of ${this.#system.thread} are being watched, which is the limit: retry in a minute`
       return fault('already_running', detail, { limit: limits.watchesMax, size: this.#watches.size })
     }
     const { clock } = this.#system
@@ -128,7 +128,7 @@ export class ActorControl {
   #readWatch(name: string, after: number): ActorAnswer | Fault {
     const watch = this.#watches.get(name)
     if (watch !== undefined) return { kind: 'watch', shown: watch.shown(after) }
-    return fault('not_found', `${name} was not watched in the last minute: begin a watch first`)
+    return fault('not_found', `${name} was not watched in the last minute: start a watch first`)
   }
 
   #forgetWatches(): void {

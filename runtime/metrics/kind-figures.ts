@@ -25,7 +25,7 @@ export class KindCounters {
         handled: counter('actor_messages_handled_total', 'Messages handled, by kind of actor'),
         refused: counter('actor_messages_refused_total', 'Messages refused because the mailbox was full'),
         expired: counter('actor_messages_expired_total', 'Messages dropped because their deadline had passed'),
-        crashes: counter('actor_crashes_total', 'Incarnations that ended with an error')
+        crashes: counter('actor_crashes_total', 'Times that an actor ended with an error')
       }
       this.#kinds.set(kind, figures)
     }

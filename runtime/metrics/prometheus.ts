@@ -43,7 +43,7 @@ function withValidSeries(family: MetricSnapshot): MetricSnapshot[] {
   const series = family.series.flatMap((each): SeriesSnapshot[] => {
     const value = numberIn(each.value)
     if (value !== undefined) return [{ ...each, labels: validLabels(each.labels), value }]
-    warn(`a value of the metric ${JSON.stringify(family.name)} is no number, so it is left out: give it one`)
+    warn(`a value of the metric ${JSON.stringify(family.name)} is not a number, so it is left out: set it to a number`)
     return []
   })
   return series.length === 0 && family.series.length > 0 ? [] : [{ ...family, series }]
@@ -70,7 +70,7 @@ function validlyNamed<T>(items: readonly (readonly [string, T])[], what: string,
     taken.add(name)
     const result = isTaken ? 'left out' : `shown as ${name}`
     warn(
-      `Prometheus refuses the ${what} ${JSON.stringify(given)}, so it is ${result}: use letters, digits and _, and begin with a letter`
+      `Prometheus does not accept the ${what} ${JSON.stringify(given)}, so it is ${result}: use letters, digits and _, and begin with a letter`
     )
     return isTaken ? [] : [[name, item] as const]
   })

@@ -130,7 +130,7 @@ export class ActorCell implements Child, ContextOwner {
       if (!this.mailbox.control.put(item, correlation, deadlineMs, traceparent)) {
         this.exit(
           new RangeError(
-            `the control queue of ${this.name} has reached its limit of ${limits.mailboxControlMax} messages: it does not keep up`
+            `the control queue of ${this.name} has reached its limit of ${limits.mailboxControlMax} messages: the actor cannot keep up`
           )
         )
         return 'overloaded'
@@ -168,7 +168,7 @@ export class ActorCell implements Child, ContextOwner {
     if (!this.mailbox.control.put(timer, 0, Number.POSITIVE_INFINITY, undefined)) {
       this.exit(
         new RangeError(
-          `the control queue of ${this.name} has reached its limit of ${limits.mailboxControlMax} messages: it does not keep up`
+          `the control queue of ${this.name} has reached its limit of ${limits.mailboxControlMax} messages: the actor cannot keep up`
         )
       )
     } else if (!this.queued) this.#host.ready(this)
@@ -287,7 +287,7 @@ export class ActorCell implements Child, ContextOwner {
     const resolved = (value: unknown): void => {
       if (!context.alive) {
         // The state came too late, but may hold something that has to be closed.
-        if (handler === 'start') void this.#callStop(value, new Shutdown(`${this.name} ended while it started`), context)
+        if (handler === 'start') void this.#callStop(value, new Shutdown(`${this.name} ended while starting`), context)
         return
       }
       if (handler === 'start') this.#actorState = value

@@ -109,7 +109,12 @@ export class Budget {
     const work: Work = { name, waiting: [], usedMs: 0, spentMs: 0 }
     const seconds = (): number => work.spentMs / 1_000
     this.#metrics.observe('background_seconds_total', 'Time spent on background work, by kind', seconds, labels)
-    this.#metrics.observe('background_waiting', 'Slices that wait for the budget', () => work.waiting.length, labels)
+    this.#metrics.observe(
+      'background_waiting',
+      'Slices of background work that are waiting for the time budget',
+      () => work.waiting.length,
+      labels
+    )
     this.#works.set(name, work)
     return work
   }
@@ -163,7 +168,7 @@ export class Budget {
       this.#window.lateMs += Math.max(0, this.#clock.now() - nowMs - restMs)
       this.#window.rests += 1
       if (this.#pressure !== undefined) {
-        const help = 'Time that background work waited with a reduced share, by cause'
+        const help = 'Time that background work waited because its share of the time was reduced, by cause'
         this.#metrics.counter('background_held_seconds_total', help, { by: this.#pressure }).add(restMs / 1_000)
       }
       // Input that has arrived is read first.

@@ -84,10 +84,10 @@ function checkActor(spec: ActorSpec, path: string): void {
   }
   if (shutdownMs !== undefined && !(shutdownMs >= 0)) refuse(path, `shutdownMs is ${shutdownMs}: use 0 or more`)
   if (mailboxMax !== undefined && !(Number.isSafeInteger(mailboxMax) && mailboxMax >= 1)) {
-    refuse(path, `mailboxMax is ${mailboxMax}: use a whole number from 1`)
+    refuse(path, `mailboxMax is ${mailboxMax}: use a whole number of 1 or more`)
   }
   if (repliesMax !== undefined && !(Number.isSafeInteger(repliesMax) && repliesMax >= 1)) {
-    refuse(path, `repliesMax is ${repliesMax}: use a whole number from 1`)
+    refuse(path, `repliesMax is ${repliesMax}: use a whole number of 1 or more`)
   }
 }
 
@@ -102,7 +102,8 @@ function checkSupervisor(
   if (!strategies.includes(strategy)) {
     refuse(path, `strategy is ${JSON.stringify(strategy)}: use ${strategies.join(', ')}`)
   }
-  if (!Number.isSafeInteger(intensity) || intensity < 0) refuse(path, `intensity is ${intensity}: use a whole number from 0`)
+  if (!Number.isSafeInteger(intensity) || intensity < 0)
+    refuse(path, `intensity is ${intensity}: use a whole number of 0 or more`)
   if (intensityPer !== 'supervisor' && intensityPer !== 'child')
     refuse(path, `intensityPer is ${JSON.stringify(intensityPer)}: use supervisor or child`)
   if (!(periodMs > 0) || !Number.isFinite(periodMs)) refuse(path, `periodMs is ${periodMs}: use a finite number above 0`)

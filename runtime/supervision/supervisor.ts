@@ -251,7 +251,7 @@ export class Supervisor implements Child, Parent {
    * restarted.
    */
   #endGroup(child: Child): void {
-    const reason = new Shutdown(`${child.name} restarts, and ${this.name} restarts its group with it`)
+    const reason = new Shutdown(`${this.name} is restarting ${child.name} together with its group`)
     for (const other of this.#groupOf(child).reverse()) {
       this.#renewals.delete(other)
       if (other === child) continue

@@ -219,7 +219,9 @@ export class ThreadLife {
       this.#cause ??= errorOf(error)
     }
     const timer = this.#clock.after(this.#options.exitMs, () => {
-      this.#cause ??= new Error(`the thread ${this.#options.name} did not end within ${this.#options.exitMs} ms after its stop`)
+      this.#cause ??= new Error(
+        `the thread ${this.#options.name} did not end within ${this.#options.exitMs} ms after it was told to stop`
+      )
       void this.terminate(this.#cause)
     })
     await this.#exited

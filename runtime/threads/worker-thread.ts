@@ -50,7 +50,8 @@ const guardWaitMsMax = 1_000
  */
 export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | Promise<ThreadProgram>): void {
   const birth = (workerData as { readonly birth?: ThreadBirth } | null)?.birth
-  if (birth === undefined) throw new Error('this module is a thread of a host: start it with WorkerHost, not by itself')
+  if (birth === undefined)
+    throw new Error('this module is a thread of a host: start it with WorkerHost instead of running it directly')
   const counter = new Int32Array(birth.heartbeat)
   // Odd, since 0 means that the thread has not begun.
   const beat = (): void => void Atomics.store(counter, 0, systemClock.now() | 1)

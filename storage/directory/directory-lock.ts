@@ -153,7 +153,7 @@ function nameHolder(directory: string, path: string, self: Holder, staleTouchMs:
       if (state === 'unknown' && !isSilent) throw new DirectoryInUse(directory, holder, held.touchedMs)
       putAside(path, held.text)
     }
-    throw new Error(`${path} could not be taken: other processes are trying too`)
+    throw new Error(`${path} could not be locked: other processes are competing for it`)
   } finally {
     unlinkSync(mine)
   }

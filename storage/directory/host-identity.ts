@@ -324,7 +324,7 @@ export function otherHostOf(
 ): string | undefined {
   if (found.name === name && found.cluster === cluster) return undefined
   const what = `${directory} holds the data of host ${found.name} of cluster ${found.cluster}, not of ${name} of ${cluster}`
-  return `${what}: to continue that host, set name to ${found.name} and cluster to ${found.cluster}; otherwise give each host a directory of its own`
+  return `${what}: to run as that host, set name to ${found.name} and cluster to ${found.cluster}; otherwise give each host a directory of its own`
 }
 
 /** @returns undefined if no host has run in the directory @throws {Error} if the identity cannot be read */
@@ -359,4 +359,4 @@ function readIdentity(path: string): IdentityFile {
   return read as IdentityFile
 }
 
-const whatToDo = 'put a copy of the whole directory back, or empty it and let the host join again'
+const whatToDo = 'restore a copy of the whole directory, or empty it and let the host join again'

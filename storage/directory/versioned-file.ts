@@ -13,7 +13,7 @@ export function versionedContent(text: string, path: string, version: number): R
   try {
     content = JSON.parse(text)
   } catch (error) {
-    throw new VersionedFileError(`${path} is damaged (${(error as Error).message}): restore it, or move it away`, {
+    throw new VersionedFileError(`${path} is damaged (${(error as Error).message}): restore it, or move it elsewhere`, {
       cause: error
     })
   }

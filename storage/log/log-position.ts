@@ -71,7 +71,7 @@ export function segmentsIn(directory: string): SegmentName[] {
 export function checkGeneration(directory: string, generation: number | undefined): void {
   const last = existsSync(logDirectory(directory)) ? segmentsIn(directory).at(-1) : undefined
   if (last !== undefined && generation !== undefined && last.generation > generation)
-    throw new Error(mixedFiles(directory, `${segmentFile(last)} is of a later run than the identity file`))
+    throw new Error(mixedFiles(directory, `${segmentFile(last)} is from a later run than the identity file`))
 }
 
 /**
@@ -85,7 +85,9 @@ export function checkMissingTable(directory: string, isAlone: boolean): string |
   if (!existsSync(log)) return undefined
   const missing = `${rootFile(directory).data} is missing`
   if (isAlone && segmentsIn(directory).length > 0)
-    throw new Error(`${missing}, but the log has writes for it: move the table back, or move ${log} away to start without data`)
+    throw new Error(
+      `${missing}, but the log has writes for it: move the table back, or move ${log} elsewhere to start without data`
+    )
   if (!readdirSync(log).some(isStepFile)) return undefined
   return `${missing}, so the host starts with an empty table: see docs/storage.md#files-that-change-while-in-use`
 }
@@ -106,7 +108,7 @@ export function lastSegmentOf(table: Table, { generation, thread }: Omit<Segment
 
 /** Why a directory is refused, with the ways back. */
 function mixedFiles(directory: string, evidence: string): string {
-  return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md#open-the-only-copy`
+  return `the files in ${directory} come from different times (${evidence}). This happens if files are copied over a used directory, or copied from a running host. Empty the directory. Then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} elsewhere to open the table without its log; some writes may then be missing. See docs/recovery.md#open-the-only-copy`
 }
 
 /**
@@ -301,7 +303,8 @@ function gapIn(segments: readonly SegmentName[], { generation, numbers, last }: 
   for (const name of segments) {
     if (last !== undefined && bySegment(name, last.name) === 0) continue
     const before = reached[name.thread] ?? 0
-    if (generation !== undefined && name.generation !== generation) return `${segmentFile(name)} is of another run than the table`
+    if (generation !== undefined && name.generation !== generation)
+      return `${segmentFile(name)} is from a different run than the table`
     if (name.number <= before) return `${segmentFile(name)} is older than the table`
     if (name.number > before + 1 && !startsSeries(name)) return `the segment before ${segmentFile(name)} is missing`
     reached[name.thread] = name.number

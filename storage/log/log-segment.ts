@@ -82,14 +82,14 @@ export function segmentHeader(name: SegmentName): Buffer {
 /** @returns why `bytes` does not start with the header of segment `name`; undefined if it does */
 export function headerDamage(bytes: Buffer, name: SegmentName): string | undefined {
   if (bytes.length < segmentHeaderBytes) return `it ends within its header, after ${bytes.length} bytes`
-  if (bytes.readUInt32LE(0) !== segmentMagic) return 'it does not begin with the mark of a log segment'
+  if (bytes.readUInt32LE(0) !== segmentMagic) return 'it does not begin with the magic number of a log segment'
   if (bytes.readUInt16LE(4) !== segmentVersion)
     return `its format version is ${bytes.readUInt16LE(4)}, expected ${segmentVersion}`
   if (crc32(bytes.subarray(0, checkedHeaderBytes)) !== bytes.readUInt32LE(checkedHeaderBytes))
-    return "its header's checksum does not hold"
+    return "its header's checksum does not match"
   return bytes.subarray(0, segmentHeaderBytes).equals(segmentHeader(name))
     ? undefined
-    : 'its header names another segment than its file name'
+    : 'its header and its file name identify different segments'
 }
 
 /**

@@ -53,7 +53,7 @@ export class SealedSegments {
       return undefined
     }
     const content = await segmentContent(Buffer.from(copy), path, name, { sealedBytes: copy.length })
-    if (content.damage.length > 0) throw new Error(`${content.damage.join('; ')}, also in memory`)
+    if (content.damage.length > 0) throw new Error(`${content.damage.join('; ')}, and the copy in memory is damaged too`)
     return { content, faults, verdict }
   }
 

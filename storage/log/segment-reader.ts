@@ -136,7 +136,7 @@ export async function segmentContent(
     for (let from = start + batchHeaderBytes; from < end; ) {
       const entryEnd = readEntry(bytes, from, end, view)
       if (entryEnd < 0) {
-        damage.push(`${path}: the entry at byte ${from} is longer than its batch, ${end - from} bytes were left out`)
+        damage.push(`${path}: the entry at byte ${from} is longer than its batch, so ${end - from} bytes were skipped`)
         break
       }
       from = entryEnd

@@ -70,7 +70,7 @@ export class WaitingSegments {
     const file = join(logDirectory(directory), basename(path))
     const { damage, isMissing } = await readSealedSegment(file, segmentNameOf(basename(path))!, bytes)
     if (damage.length === 0) return
-    if ((lockInode(directory) ?? this.#lock) !== this.#lock) throw new Error('another process has taken the directory')
+    if ((lockInode(directory) ?? this.#lock) !== this.#lock) throw new Error('another process has locked the directory')
     if (!existsSync(dirname(file))) {
       mkdirSync(dirname(file))
       flushFolderNow(directory)

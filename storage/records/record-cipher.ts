@@ -114,7 +114,7 @@ export class RecordCipher implements RecordFormat {
       const payload = plainFormat.read(framed, length, partition, key, allocate, isPacked)
       // The checksum covers the flags only of packed records.
       if (length >= bodyAt && Buffer.isBuffer(this.#decrypted(framed, length, partition, key)))
-        throw new CorruptRecord(key, 'its flags are those of a plain record, but it is encrypted')
+        throw new CorruptRecord(key, 'its flags mark it as unencrypted, but it is encrypted')
       return payload
     }
     if (length < bodyAt) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
@@ -171,6 +171,6 @@ export class RecordCipher implements RecordFormat {
 
 function recordKeys(secrets: readonly Uint8Array[]): readonly RecordKey[] {
   if (secrets.length === 0 || secrets.some(secret => secret.length !== keyBytes))
-    throw new RangeError(`records need one key or more, each of ${keyBytes} bytes`)
+    throw new RangeError(`encryption needs at least one key, each of ${keyBytes} bytes`)
   return secrets.map(secret => ({ id: keyIdOf(secret), secret }))
 }

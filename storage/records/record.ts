@@ -106,7 +106,9 @@ export function writeChecksum(target: Uint8Array, at: number, checksum: number):
 /** @returns undefined if the record has this checksum */
 export function checksumFaultOf(framed: Buffer, actual: number): string | undefined {
   const stored = (framed[2]! | (framed[3]! << 8) | (framed[4]! << 16) | (framed[5]! << 24)) >>> 0
-  return stored === actual ? undefined : `its checksum is ${actual.toString(16)}, stored is ${stored.toString(16)}`
+  return stored === actual
+    ? undefined
+    : `its checksum is ${actual.toString(16)}, but the stored checksum is ${stored.toString(16)}`
 }
 
 /** See `RecordFormat.read`. */

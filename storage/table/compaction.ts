@@ -256,7 +256,7 @@ export class Compaction {
     const [counted, found] = [entriesOf(this.#file.table), this.#copy.entries]
     // LMDB silently skips the entries of a damaged page.
     if (found !== counted)
-      throw new Error(`the table counts ${counted} entries, but has ${found}, so it is damaged: replace this host`)
+      throw new Error(`the table should have ${counted} entries, but has ${found}, so it is damaged: replace this host`)
     await this.#copy.complete()
     await this.#options.reached?.('copied')
   }
@@ -315,7 +315,7 @@ export class Compaction {
   #checkRoom(): void {
     this.#source.check()
     const { freeBytes, keptBytes } = roomForCopy(this.#source.directory, this.#file.sizes.usedBytes)
-    if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes of the disk were left: free some space, and try again`)
+    if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes were left on the disk: free some space, and try again`)
   }
 
   /** @returns whether entries are left */

@@ -12,7 +12,7 @@ import { TablePage } from './table-page.ts'
 import { overwritesInPlace } from './table-room.ts'
 import { partPathsIn, rootFile } from './table.ts'
 
-export const refillOrRestore = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
+export const refillOrRestore = 'empty the data directory and let the host fetch its data from the replicas, or restore a backup'
 const metaBytes = 4096
 /** LMDB takes the page size of the machine that creates the file. */
 const pageSizes = [4096, 8192, 16_384, 32_768, 65_536]
@@ -94,7 +94,10 @@ async function checkFiles(paths: readonly string[]): Promise<Map<number, string>
     else if (!broken.isProof)
       throw new Error(`${file.path} may be truncated, but ${broken.why}: start again, or ${refillOrRestore}`)
     else
-      faults.set(index, `${file.path} is truncated: it has ${file.size} bytes, its meta page counts ${needed}, and ${broken.why}`)
+      faults.set(
+        index,
+        `${file.path} is truncated: it has ${file.size} bytes, its meta page expects ${needed}, and ${broken.why}`
+      )
   }
   return faults
 }

@@ -144,7 +144,7 @@ function acceptLoss(directory: string, faults: readonly string[], isRootSuspect:
     const ways = isRootSuspect
       ? `put back the files that belong together with ${rootFile(directory).data}, or ${refillOrRestore}`
       : 'put the right files back, or restore a backup'
-    const consent = `To go on with the keys that can be read, create the empty file ${tableFlagFile(directory, 'accept-loss')}`
+    const consent = `To continue with the keys that can be read, create the empty file ${tableFlagFile(directory, 'accept-loss')}`
     throw new Error(`${faults[0]}${others}: ${ways}. ${consent}`)
   }
   losses.lost(faults)

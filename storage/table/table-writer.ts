@@ -214,7 +214,7 @@ export class TableWriter {
 
   /** Starts a compaction, unless one is running. @returns the one that runs */
   compact(options: CompactionOptions): Compaction {
-    if (this.#closed) throw new Error('the host stops')
+    if (this.#closed) throw new Error('the host is stopping')
     if (this.#compaction !== undefined) return this.#compaction
     const compaction = new Compaction(
       {
@@ -314,7 +314,7 @@ export class TableWriter {
     this.#closed = true
     this.#sealed.close()
     this.#wakeRetry?.()
-    this.#compaction?.abandon('the host stops')
+    this.#compaction?.abandon('the host is stopping')
     await this.#sweeper.close()
     await this.#compaction?.done.catch(() => {})
     await this.#tail
@@ -367,7 +367,7 @@ export class TableWriter {
   /** One attempt between two segments. It is not retried, because segments would wait behind it. */
   #step<T>(work: () => Promise<T>): Promise<T> {
     return this.#inOrder(async () => {
-      if (this.#closed) throw new Error('the host stops')
+      if (this.#closed) throw new Error('the host is stopping')
       try {
         this.check()
         return await this.#attempt(work)

@@ -42,7 +42,7 @@ export async function operatedActors(t: Test, cluster: DevCluster): Promise<void
       return shown.state === 'running' && shown.restarts === 1
     })
     fits(t, await carillon('restart', 'main.host', ...place), { status: 1, err: /restart the host instead/ })
-    fits(t, await carillon('suspend', 'gossip-agent', '--force', ...place), { status: 1, err: /never suspended/ })
+    fits(t, await carillon('suspend', 'gossip-agent', '--force', ...place), { status: 1, err: /cannot be suspended/ })
   })
 
   await t.test('suspensions → of a vnode only by force, of others also without, and until they are resumed', async t => {

@@ -122,7 +122,7 @@ t.test('actor control: others depend on an actor → it is suspended only by for
     control.obey({ actor: name, order: { what: 'suspend', seconds: 1, isForced } })
   fits(t, suspend('a', false), { code: 'bad_request', detail: /requests fail.*force/ })
   fits(t, suspend('a', true), { shown: { state: 'suspended' } })
-  fits(t, suspend('b', true), { code: 'bad_request', detail: /never suspended, because the host is lost/ })
+  fits(t, suspend('b', true), { code: 'bad_request', detail: /cannot be suspended, because the host is lost/ })
   fits(t, control.obey({ actor: 'b', order: { what: 'show' } }), { shown: { suspension: { is_refused: true } } })
 })
 

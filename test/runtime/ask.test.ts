@@ -242,7 +242,7 @@ t.test('async receive: it calls exit → the actor ends when the handler has', a
   send('one')
   send('two')
   await clock.advanceAsync(10)
-  t.same(history, ['handled', 'normal', 'a message was dropped: the actor ended before it came to the message'])
+  t.same(history, ['handled', 'normal', 'a message was dropped: the actor ended before it could handle the message'])
 })
 
 for (const [stopMs, endMs, logged] of [

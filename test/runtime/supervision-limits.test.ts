@@ -135,7 +135,7 @@ const invalid: readonly { readonly name: string; readonly spec: unknown; readonl
     spec: { ...root([]), strategy: 'all-for-one' },
     error: /root: strategy is "all-for-one": use one-for-one, one-for-all, rest-for-one/
   },
-  { name: 'a negative intensity', spec: root([], { intensity: -1 }), error: /intensity is -1: use a whole number from 0/ },
+  { name: 'a negative intensity', spec: root([], { intensity: -1 }), error: /intensity is -1: use a whole number of 0 or more/ },
   { name: 'half an intensity', spec: root([], { intensity: 0.5 }), error: /intensity is 0\.5: use a whole number/ },
   { name: 'no period', spec: root([], { periodMs: 0 }), error: /periodMs is 0: use a finite number above 0/ },
   {
@@ -171,12 +171,12 @@ const invalid: readonly { readonly name: string; readonly spec: unknown; readonl
   {
     name: 'a mailbox of size 0',
     spec: root([actor('a', { history: [] }, { mailboxMax: 0 })]),
-    error: /mailboxMax is 0: use a whole number from 1/
+    error: /mailboxMax is 0: use a whole number of 1 or more/
   },
   {
     name: 'a reply lane of size 0.5',
     spec: root([actor('a', { history: [] }, { repliesMax: 0.5 })]),
-    error: /repliesMax is 0\.5: use a whole number from 1/
+    error: /repliesMax is 0\.5: use a whole number of 1 or more/
   },
   {
     name: 'a negative shutdown time',

@@ -179,7 +179,7 @@ t.test('compaction: the writer is closed meanwhile → the copy is deleted', asy
   await storage.store.close()
   let closed: Promise<void> | undefined
   const reached = (): void => void (closed = storage.writer.close())
-  await t.rejects(storage.compact({ roundBytes: 10_000, reached }).done, /the host stops/)
+  await t.rejects(storage.compact({ roundBytes: 10_000, reached }).done, /the host is stopping/)
   await closed
   t.same(storage.files(), ['data.mdb', 'lock.mdb'])
 })

@@ -266,7 +266,7 @@ void t.test('segment: any name → its file name and header agree; the header of
       }
     )
   )
-  t.match(headerDamage(segmentHeader(first), second), /names another segment/)
+  t.match(headerDamage(segmentHeader(first), second), /identify different segments/)
   t.equal(batchEnd(segment(first, [[['a', '1']]], false).bytes, 64, segmentSeed(second)), -1)
   t.equal(segmentNameOf('../x.log'), undefined)
 })

@@ -11,7 +11,7 @@ import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
 
 /** An error of LMDB itself has a number as its code. */
-const refused = { code: 'ENOSPC', message: /^the table needs room for \d+ bytes, and has \d+$/ }
+const refused = { code: 'ENOSPC', message: /^the table needs \d+ bytes of free space, but has \d+$/ }
 
 /** Changes of keys in no order. @param bytes undefined: erasures */
 function changesOf(from: number, length: number, bytes: number | undefined): TableChange[] {
