@@ -300,7 +300,12 @@ t.test('batch: options beside the key, or for the whole batch → they take effe
     )
   )
   const refused = (message: RegExp) => ({ ok: false, error: { code: 'bad_request', message } })
-  const failures = [{ error: { code: 'precondition_failed' } }, refused(/ifMatch/), refused(/"value"/), refused(/ttl differs/)]
+  const failures = [
+    { error: { code: 'precondition_failed' } },
+    refused(/ifMatch/),
+    refused(/"value"/),
+    refused(/ttl has different values/)
+  ]
   fits(t, outcomes, [{ ok: true }, { ok: true }, { ok: true }, ...failures])
   const ttls = cluster.requests.flatMap(({ request }) =>
     request.kind === 'put' ? [[request.key.slice(2), request.ttlSeconds]] : []

@@ -71,7 +71,7 @@ t.test('request bodies: not in the coding that the header names → 400, and not
   for (const [name, coding, body] of cases) {
     const answer = await ask('PUT', rawPath, body, { 'content-type': 'text/plain', 'content-encoding': coding })
     t.equal(answer.statusCode, 400, name)
-    fits(t, problemOf(answer), { detail: new RegExp(`not ${coding}`) }, name)
+    fits(t, problemOf(answer), { detail: new RegExp(`not valid ${coding}`) }, name)
   }
   t.equal(store.requests.length, 0)
 })
