@@ -31,7 +31,7 @@ export function applicationCodec(warn?: (text: string) => void): Codec {
       const packer = new Packer(message.kind, warnOnce)
       const payload = packer.pack(message, 0) as Message | undefined
       if (typeof payload?.kind !== 'string')
-        throw new TypeError(`'${message.kind}' cannot be sent: use a plain object with a kind, and no member __proto__`)
+        throw new TypeError(`'${message.kind}' cannot be sent: use a plain object with a kind and without a __proto__ member`)
       plain.write(payload, writer)
       if (packer.replaced.length > 0) writer.varint(packer.replaced.length)
       for (const { place, code } of packer.replaced) {

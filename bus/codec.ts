@@ -54,7 +54,7 @@ export function codecRegistry(
       throw new RangeError(`the codec of ${codec.kind} has tag ${codec.tag}: use 1 to 254`)
     }
     const other = byTag[codec.tag]
-    if (other !== undefined) throw new RangeError(`tag ${codec.tag} is given to both ${other.kind} and ${codec.kind}`)
+    if (other !== undefined) throw new RangeError(`tag ${codec.tag} is assigned to both ${other.kind} and ${codec.kind}`)
     if (byKind.has(codec.kind)) throw new RangeError(`${codec.kind} has two codecs`)
     byTag[codec.tag] = codec
     byKind.set(codec.kind, codec)

@@ -96,7 +96,7 @@ export class Inbox {
         const length = reader.varint()
         if (length > reader.remaining) {
           at = end
-          reader.fail(`a message of ${length} bytes does not fit in what is left`)
+          reader.fail(`a message of ${length} bytes does not fit into the rest of the frame`)
         }
         at = reader.position + length
         reader.end = at
@@ -122,7 +122,7 @@ export class Inbox {
     let message: Buffer | undefined
     try {
       // Messages that clients may send to a door fit in one frame.
-      if (this.#fromClientsOnly) reader.fail('clients send no pieces')
+      if (this.#fromClientsOnly) reader.fail('clients may not send messages in pieces')
       message = this.#pieces.take(sender, reader)
       if (message === undefined) return
       const { seed } = this.#addresses
@@ -136,9 +136,9 @@ export class Inbox {
   }
 
   #readHeader(reader: Reader): ThreadAddress {
-    if (reader.u8() !== magic) reader.fail('it does not begin as a frame does')
+    if (reader.u8() !== magic) reader.fail('it does not begin with the magic byte')
     const written = reader.u8()
-    if (written !== version) reader.fail(`wire version ${written} is not known, ${version} is`)
+    if (written !== version) reader.fail(`wire version ${written} is unknown, expected ${version}`)
     const flags = reader.u8()
     this.#flags = flags
     const sender = this.#addresses.thread(reader)
@@ -158,7 +158,7 @@ export class Inbox {
     const account = ledger?.take(sender, id, sent, peer, taken, (flags & isAsking) !== 0)
     // A frame for every host has no account, and so cannot be dated.
     if (ledger === undefined || id === 0 || (flags & hasTimes) === 0) return undefined
-    if (!(Math.abs(timeMs) < timeMsMax && leadMs < timeMsMax)) reader.fail('its times are not those of a clock')
+    if (!(Math.abs(timeMs) < timeMsMax && leadMs < timeMsMax)) reader.fail('its timestamps are out of range')
     const nowMs = ledger.now()
     // An earlier life of this thread had another clock.
     const ownLeadMs = peer === account?.id ? leadMs : Number.NEGATIVE_INFINITY

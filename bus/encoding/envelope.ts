@@ -110,7 +110,7 @@ export function readEnvelope(
   addresses: AddressCache
 ): Envelope {
   const flags = reader.u8()
-  if (answersSenderOnly && (flags & replyToOtherThread) !== 0) reader.fail('the reply address is not that of the sender')
+  if (answersSenderOnly && (flags & replyToOtherThread) !== 0) reader.fail('the reply address does not belong to the sender')
   const address = addresses.actor(reader, self, 0)
   const incarnation = (flags & hasIncarnation) === 0 ? 0 : reader.varint()
   const correlation = (flags & hasCorrelation) === 0 ? 0 : reader.varint()

@@ -155,7 +155,7 @@ function endOfPlain(reader: Reader): number {
     if (size > end - at) throw new MalformedFrame('a value is truncated', at)
     at += size
     if (entries > 0) {
-      if (entries > end - at) throw new MalformedFrame('a value has fewer entries than its length says', at)
+      if (entries > end - at) throw new MalformedFrame('a value has fewer entries than its declared length', at)
       if (++depth > limits.decodeDepthMax) throw new MalformedFrame(`a value is nested deeper than ${limits.decodeDepthMax}`, at)
       left[depth] = entries
       isMap[depth] = head.isMap

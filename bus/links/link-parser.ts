@@ -127,7 +127,7 @@ abstract class StreamParser {
   #takeMessage(line: Buffer, words: number, hasHeaders: boolean, chunk: Buffer, next: number): number {
     const leading = this.#leading
     const replies = words - leading - (hasHeaders ? 2 : 1)
-    if (replies < 0 || replies > 1) throw new LinkProtocolError('a message has a subject and its size')
+    if (replies < 0 || replies > 1) throw new LinkProtocolError('a message needs a subject and a size')
     const subject = wordOf(line, 1)
     const id = leading === 2 ? 0 : numberOf(line, 2, Number.MAX_SAFE_INTEGER)
     const reply = replies === 0 ? '' : wordOf(line, leading)
@@ -249,13 +249,13 @@ function numberOf(line: Buffer, word: number, most: number): number {
   let at = start
   for (; at < end && line[at]! >= 0x30 && line[at]! <= 0x39; at++) number = number * 10 + (line[at]! - 0x30)
   if (at < end || end - start > 16 || number > most)
-    throw new LinkProtocolError(`${wordOf(line, word).slice(0, 20)} is no number up to ${most}`)
+    throw new LinkProtocolError(`${wordOf(line, word).slice(0, 20)} is not a number up to ${most}`)
   return number
 }
 
 function checkEnd(bytes: Buffer, at: number): void {
   if (bytes[at] !== carriageReturn || bytes[at + 1] !== lineFeed)
-    throw new LinkProtocolError('a message does not end where it says')
+    throw new LinkProtocolError('a message does not end at its declared size')
 }
 
 function optionsOf(text: string): Readonly<Record<string, unknown>> {

@@ -335,7 +335,7 @@ export class NatsBus implements Bus {
       return true
     } catch (error) {
       this.#refused += messages
-      this.#options.onStatus?.({ type: 'error', detail: `a batch for ${to} was not taken: ${String(error)}` })
+      this.#options.onStatus?.({ type: 'error', detail: `a batch for ${to} could not be sent: ${String(error)}` })
       return false
     }
   }

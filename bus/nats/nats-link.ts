@@ -74,7 +74,7 @@ export class NatsLink {
     this.#nc = nc
     this.#onStatus = options.onStatus
     if (options.findsSilence === true && !(nc instanceof BorrowedConnection || nc instanceof HostConnection)) {
-      this.#silence = new SilenceWatch(nc, () => this.#onStatus({ type: 'silent', detail: `${this.address} says nothing` }))
+      this.#silence = new SilenceWatch(nc, () => this.#onStatus({ type: 'silent', detail: `${this.address} is not responding` }))
     }
     void this.#watch()
   }

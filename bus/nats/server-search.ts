@@ -105,7 +105,7 @@ export async function firstToGreet(servers: readonly string[], terms: GreetingTe
     attempts.push(attempt)
     try {
       const { port } = await greetingOf(server, attempt.signal, terms.tlsOf(server))
-      if (port !== undefined) throw new Error(`it is a ${port} port, not one for clients`)
+      if (port !== undefined) throw new Error(`it is a ${port} port, not a client port`)
       return server
     } catch (error) {
       if (!isOver) terms.failed?.(server, error as Error)

@@ -55,7 +55,7 @@ export async function findNatsServer(
   }
   if (flawed !== undefined) return flawed
   const problem = refusal instanceof Error ? refusal.message : 'nats-server was not found on this machine'
-  const remedy = 'run "npx carillon setup" to install it, or set CARILLON_NATS_SERVER to the path of one'
+  const remedy = 'run "npx carillon setup" to install it, or set CARILLON_NATS_SERVER to the path of an existing binary'
   // `problem` is for callers that have a remedy of their own.
   throw Object.assign(new Error(`${problem}: ${remedy}`), { problem })
 }

@@ -216,7 +216,7 @@ function userEntry({ user, password }: Credentials, more?: string): string {
 function secret(text: string): string {
   if (!/^(?!\$2[abxy]\$)[\x21-\x7e]{1,512}$/.test(text))
     throw new RangeError(
-      'credentials for NATS are 1 to 512 printable ASCII characters without spaces, and do not begin as a bcrypt hash does'
+      'NATS credentials must be 1 to 512 printable ASCII characters without spaces, and must not begin like a bcrypt hash'
     )
   return text
 }

@@ -154,7 +154,7 @@ export function userThread(user: string, random: string): ThreadAddress {
 
 /** @param token must be unguessable: a fresh nuid for each connection */
 export function clientThread(token: string): ThreadAddress {
-  if (!isToken(token)) throw new RangeError('the client token has other characters than A-Z a-z 0-9 _ -')
+  if (!isToken(token)) throw new RangeError('the client token contains characters other than A-Z a-z 0-9 _ -')
   return `${clientHost}.${token}` as ThreadAddress
 }
 

@@ -153,7 +153,7 @@ t.test(
 t.test('codec registry: a tag out of range, a duplicate tag or kind → RangeError', async t => {
   const codec = (tag: number, kind: string): MessageCodec => ({ tag, kind, write() {}, read: () => ({ kind }) })
   for (const tag of [0, 255, 1.5, -1]) t.throws(() => codecRegistry([codec(tag, 'x')]), RangeError)
-  t.throws(() => codecRegistry([codec(1, 'x'), codec(1, 'y')]), /tag 1 is given to both x and y/)
+  t.throws(() => codecRegistry([codec(1, 'x'), codec(1, 'y')]), /tag 1 is assigned to both x and y/)
   t.throws(() => codecRegistry([codec(1, 'x'), codec(2, 'x')]), /x has two codecs/)
 })
 
