@@ -18,27 +18,29 @@ machine, the command also checks whether one could run here. Hosts that are unav
 effects listed below it.
 
   CHECKED       PROBLEM                                        WARNING
-  partitions    no quorum, or none if one more host fails      the same, although all hosts are up
+  partitions    no quorum, or one more failure would lose it   one failure would lose it, with all hosts up
   zones                                                        no quorum if one of several zones fails
-  hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
-  newcomers     held back: low disk, or a suspect zone or dc   blocked by a host that is down
+  hosts         down, not answering, not ready or cut off      slow; waiting for a plan; no direct links
+  newcomers     too little disk space; zone or dc looks wrong  blocked by a host that is down
   moves         waiting for free disk space
   clients                                                      a fifth of the hosts get under half their share
-  load                                                         100 requests refused for overload in a minute
-  deletions                                                    purges or expiry are held up
+  load                                                         overload: 100 requests refused in a minute
+  deletions                                                    purging or expiry is blocked
   versions      no common wire version                         different releases; outdated Node or nats-server
   clocks        more than 500 ms apart
-  disks         95 %, over high water, or full within a day    85 %, or full within a week
+  disks         95 % full, above the high-water mark,          85 % full, or full within a week
+                or full within a day
   certificates  expire within 14 days                          within 21 days
   users                                                        access expires within 14 days
-  memory        under 5 % available                            under 10 %; swapped; too many parts
-  limits        80 % of open files; under 1 GiB of addresses   60 %, or under 4096 files allowed
+  memory        under 5 % available                            under 10 %; swapping; too many table parts
+  limits        80 % of the open file limit in use;            60 % in use, or a limit below 4096
+                under 1 GiB of address space left
   kernel        under 1 GiB left with vm.overcommit_memory=2   net.core.somaxconn below 512
   hints         over 10 minutes old, for a host that is up     for a host that is down
   actors                                                       3 restarts, the last within the hour
   buckets       r or w above the number of hosts that are up   n above the number of hosts, or changing
-  jobs          parked, failing for 2 minutes, or due for 5    failing or late; cannot be counted
-  groups        paused; a key has been failing for 2 minutes   a key fails; 5 minutes behind; starts over
+  jobs          parked, failing for 2 min, or due for 5 min    failing or late; cannot be counted
+  groups        paused; a key has been failing for 2 minutes   a key is failing; 5 minutes behind; must resync
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole cluster
 or this machine. Each effect is a separate finding, whose caused_by lists the unavailable hosts. If the remedy includes commands,

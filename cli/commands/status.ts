@@ -185,10 +185,10 @@ function findingLines(terminal: Terminal, all: readonly Finding[], said: readonl
   const remedy = remedyLines(terminal, all)
   const lacksRemedy = remedy.length === 0 && all.some(({ severity }) => severity === 'problem')
   if (findings.length === 0 && !lacksRemedy) return remedy
-  const more = findings.length > findingsShownMax ? `${findings.length - findingsShownMax} more, and ` : ''
+  const more = findings.length > findingsShownMax ? `${findings.length - findingsShownMax} more and ` : ''
   return [
     ...findings.slice(0, findingsShownMax).map(each => labelled(output, each.severity.padEnd(12), printable(findingLine(each)))),
-    labelled(output, ' '.repeat(12), `carillon doctor has ${more}the remedies`),
+    labelled(output, ' '.repeat(12), `run carillon doctor to see ${more}the suggested fixes`),
     ...remedy
   ]
 }
@@ -242,6 +242,6 @@ function backgroundText({ host, work, held_back: held }: HostBackground): string
   const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
   const kinds = notable(work).map(([kind, rate]) => `${kind} ${Math.round(100 * rate)} %`)
   const causes = notable(held).map(([cause]) => causeText(cause))
-  const why = causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`
+  const why = causes.length === 0 ? '' : `; throttled by ${causes.join(' and ')}`
   return kinds.length === 0 ? [] : [printable(`${host}: ${kinds.join(', ')} of a thread${why}`)]
 }

@@ -50,12 +50,15 @@ function startFindings(local: LocalFacts): Finding[] {
       ? []
       : found(
           'own_cluster',
-          `the data directory holds a cluster of one host, which stops if ${joinsAlone} belongs to another cluster`
+          `the data directory belongs to a single-host cluster, and the host will stop if ${joinsAlone} belongs to another cluster`
         )),
     ...(natsServer === undefined ? [] : found('nats_server', natsServer)),
     ...ports.flatMap(port => found('port_taken', port)),
     ...(left >= addressBytesNeeded
       ? []
-      : found('address_space', `a host needs ${bytesText(addressBytesNeeded)} of address space, and ${bytesText(left)} are left`))
+      : found(
+          'address_space',
+          `a host needs ${bytesText(addressBytesNeeded)} of address space, but only ${bytesText(left)} is left`
+        ))
   ]
 }

@@ -60,6 +60,6 @@ function effectLines(effects: readonly Finding[]): string[] {
     )
     return shown.length === like.length
       ? lines
-      : [...lines, `${like.length - shown.length} more of this kind, which --json lists`]
+      : [...lines, `${like.length - shown.length} more of this kind (use --json to list them)`]
   })
 }

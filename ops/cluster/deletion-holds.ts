@@ -37,7 +37,7 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
     why: `a restore${bucket === undefined ? '' : ` of the bucket ${bucket}`} is open`,
     remedy: [
       way(
-        'if no restore is running, run it again to its end, or give it up, which leaves it incomplete',
+        'if no restore is running, run it again until it completes, or close it and leave it incomplete',
         'carillon restore --close'
       )
     ]
@@ -52,22 +52,22 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
   }),
   old_release: ({ host }) => ({ why: `${host} runs a release that cannot erase them`, remedy: `upgrade ${host}` }),
   hints: ({ host }) => ({
-    why: `${host} keeps hints that it has not delivered`,
-    remedy: [repair, way('then check that the hosts which the hints are for take writes')]
+    why: `${host} has undelivered hints`,
+    remedy: [repair, way('then check that the target hosts of the hints accept writes')]
   }),
   datacenter_behind: ({ host }) => ({
-    why: `${host} keeps writes that another datacenter lacks`,
+    why: `${host} has writes that have not reached another datacenter`,
     remedy: [
-      way('let that datacenter catch up, or remove it if it will not return. To see what it lacks', 'carillon replication')
+      way('let that datacenter catch up, or remove it if it will not return. To see what it is missing', 'carillon replication')
     ]
   }),
   strays: ({ host }) => ({
     why: `${host} still has records that it no longer owns`,
-    remedy: [repair, way(`then check that ${host} reaches the owners, and that they take writes`)]
+    remedy: [repair, way(`then check that ${host} can reach the owners, and that they accept writes`)]
   }),
   damage: ({ host }) => ({
     why: `${host} has damaged records`,
-    remedy: [repair, way(`then replace the disk of ${host} if the damage stays`)]
+    remedy: [repair, way(`then replace the disk of ${host} if the damage persists`)]
   }),
   replicas_differ: () => ({ why: 'the replicas differ', remedy: [repair] }),
   clock: ({ host }) => ({
@@ -79,18 +79,19 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
     remedy: `check the load, the disk and the network of ${host}`
   }),
   refused: ({ host, detail }) => ({
-    why: `${host} refuses a step${detail === undefined ? '' : ` (${detail})`}`,
+    why: `${host} refused one of the steps${detail === undefined ? '' : ` (${detail})`}`,
     remedy: [way(`check the disk of ${host}, and its log`, 'carillon log')]
   }),
   unproved: () => ({
-    why: 'the owners cannot prove yet that they know all earlier writes',
+    why: 'the owners cannot confirm yet that they have seen all earlier writes',
     remedy: [repair, way('then look for writes that a disk has refused', 'carillon log')]
   })
 }
 
 /** A host of a later release may report a cause that this one does not know. */
 function wordsOf(hold: DeletionHold): HoldWords {
-  if (!Object.hasOwn(wordsByCause, hold.cause)) return { why: `a host reports ${hold.cause}`, remedy: 'ask the newest host' }
+  if (!Object.hasOwn(wordsByCause, hold.cause))
+    return { why: `a host reports ${hold.cause}`, remedy: 'ask a host that runs the newest release' }
   return wordsByCause[hold.cause]({ ...hold, host: hold.host ?? 'a host' })
 }
 
@@ -98,7 +99,7 @@ function wordsOf(hold: DeletionHold): HoldWords {
 export function holdText(hold: DeletionHold): string {
   const what = hold.work === 'purge' ? 'tombstones' : 'expired values'
   const where = counted(hold.partitions, 'partition')
-  return `${what} have waited for ${durationText(hold.seconds)} in ${where}, because ${wordsOf(hold).why}`
+  return `${what} have been waiting to be erased for ${durationText(hold.seconds)} in ${where}, because ${wordsOf(hold).why}`
 }
 
 export function holdAdvice(hold: DeletionHold): Advice {

@@ -54,7 +54,8 @@ function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
 
 /** What the operator has to accept to remove this host; undefined if the removal needs no confirmation. */
 export function costOfRemoval(cluster: Hosts, host: HostOutline): string | undefined {
-  if (mayLoseWrites(cluster, host)) return 'loses the writes that only hosts that are down have, and may free locks that are held'
+  if (mayLoseWrites(cluster, host))
+    return 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
   return mayRemove(cluster, host) ? undefined : 'leaves fewer hosts than a bucket has replicas'
 }
 

@@ -40,7 +40,7 @@ export function filesOf(hosts: readonly { readonly data_bytes?: number }[]): Rea
 }
 
 /** What the size of the data directories includes. Even a store with two keys has megabytes of them. */
-export const filesText = (hosts: number): string => `on ${counted(hosts, 'host')}, with logs and reserves`
+export const filesText = (hosts: number): string => `on ${counted(hosts, 'host')}, including logs and reserved space`
 
 type Reasoned = Pick<ClusterOutline, 'health'>
 

@@ -22,7 +22,7 @@ const consumersRemedy = ({ group, flags }: GroupNamed): Remedy => [
 ]
 
 const majorityWay = (lowering: string): Way =>
-  way('ask only for a majority, which weakens what these requests guarantee', `carillon bucket set ${lowering}`)
+  way('require only a majority of replicas, which weakens the guarantees of these requests', `carillon bucket set ${lowering}`)
 const otherwise = ({ text, commands }: Way): Way => ({ text: `or ${text}`, commands })
 
 /** The rows of the table of health for what the checks find in a cluster, and in the work of users' programs. */
@@ -33,8 +33,8 @@ export const checkRows = {
     cause: 'no host has answered',
     remedy: ({ isRefused }) =>
       isRefused
-        ? 'give the cluster’s token with --token-file, or in CARILLON_TOKEN'
-        : 'start the hosts, or name others with --servers nats://HOST:PORT'
+        ? 'pass the cluster’s token with --token-file, or in CARILLON_TOKEN'
+        : 'start the hosts, or connect to other hosts with --servers nats://HOST:PORT'
   }),
   /** Without a `command` that shows the same, the hosts are too old for the check. */
   not_checked: checkRow<{ command?: string }>({
@@ -46,8 +46,8 @@ export const checkRows = {
   host_slow: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'it is busy, or the network to it is slow',
-    remedy: [way('check the network from here to it, and its load', 'carillon top')]
+    cause: 'the host is busy, or the network connection to it is slow',
+    remedy: [way('check the network between this machine and the host, and check the host’s load', 'carillon top')]
   }),
   address_unknown: checkRow({
     severity: 'warning',
@@ -59,7 +59,8 @@ export const checkRows = {
   host_waiting: checkRow<{ host: string; cluster: ClusterOutline }>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'it was started with --newcomers wait, or the cluster makes newcomers wait. Healing can use it as a spare',
+    cause:
+      'it was started with --newcomers wait, or the cluster is configured to make new hosts wait. Healing can use it as a spare',
     remedy: ({ host, cluster }) => [
       way(`unless it is a spare, let it join${planCaveat(cluster)}`, `carillon join ${host}`, 'carillon commit')
     ]
@@ -67,13 +68,13 @@ export const checkRows = {
   healing_blocked: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'some keys lack a copy until an operator acts',
-    remedy: 'remove that obstacle, or deal with the host that is down'
+    cause: 'some keys have one replica too few until an operator intervenes',
+    remedy: 'fix the cause, or start, replace or remove the host that is down'
   }),
   quorum_at_risk: checkRow<{ away: readonly string[]; replicas: number }>({
     severity: ({ away }) => (away.length === 0 ? 'warning' : 'problem'),
     mayRefuse: false,
-    cause: 'they have no more copies on running hosts than a request needs',
+    cause: 'they have just enough replicas on running hosts to serve a request',
     remedy({ away, replicas }) {
       if (away.length > 0) return `bring ${away.join(', ')} back`
       // The cluster's own number of replicas cannot be changed.
@@ -81,7 +82,7 @@ export const checkRows = {
         ? 'add hosts until there are 3'
         : [
             way(
-              'with 3 hosts or more, raise the n of each bucket that is not consistent, which takes more disk space',
+              'once there are at least 3 hosts, raise n for every bucket except the consistent ones. This uses more disk space',
               'carillon bucket set NAME n=3'
             )
           ]
@@ -90,26 +91,26 @@ export const checkRows = {
   zone_quorum: checkRow<{ zones: number }>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'that zone holds too many of their copies',
+    cause: 'that zone holds too many of their replicas',
     remedy: ({ zones }) => `add hosts in ${zones === 2 ? 'a third' : 'another'} zone`
   }),
   zones_uneven: checkRow<readonly Way[]>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'a host relieves only its own zone, so the smallest zone limits the capacity of the cluster',
+    cause: 'a host takes load only from other hosts in its own zone, so the smallest zone limits the capacity of the cluster',
     remedy: ways => ways
   }),
   zone_missing: checkRow<Misplacement>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'its copies may share a zone with others, and the hosts may form no teams',
+    cause: 'several replicas of a key may end up in the same zone, and the hosts may be unable to form teams',
     remedy: misplacement => remedyIn(misplacementText(misplacement))
   }),
   unreachable: checkRow({
     severity: 'problem',
     mayRefuse: false,
     cause: 'the network between them is broken, or a firewall blocks it',
-    remedy: 'check the network and the firewall between them: the route port (7620) has to be open both ways'
+    remedy: 'check the network and the firewall between them: the route port (7620) must be open in both directions'
   }),
   links_blocked: checkRow({
     severity: 'warning',
@@ -120,13 +121,13 @@ export const checkRows = {
   wire_version: checkRow({
     severity: 'problem',
     mayRefuse: true,
-    cause: 'these releases cannot talk to each other',
+    cause: 'these releases cannot communicate with each other',
     remedy: 'upgrade the oldest hosts, one release at a time'
   }),
   releases: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'new features wait until all hosts have them',
+    cause: 'new features are unavailable until all hosts support them',
     remedy: 'complete the upgrade'
   }),
   /** `lowering` is the bucket and the property that would let a majority do, if one is up. */
@@ -149,19 +150,24 @@ export const checkRows = {
       adding,
       ...(lowering === undefined
         ? []
-        : [way('or ask for fewer replicas, so that hosts added later will not add copies', `carillon bucket set ${lowering}`)])
+        : [
+            way(
+              'or lower the number of replicas, in which case adding hosts later will not add replicas',
+              `carillon bucket set ${lowering}`
+            )
+          ])
     ]
   }),
   bucket_resizing: checkRow<{ awaited: readonly string[] }>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'hosts fetch the replicas that they gain',
-    remedy: ({ awaited }) => `wait for ${awaited.join(', ')}; a host that is down holds up the change`
+    cause: 'hosts are fetching the data for their new replicas',
+    remedy: ({ awaited }) => `wait for ${awaited.join(', ')}; the change cannot complete while a host is down`
   }),
   hints: checkRow<{ target: string; isAway: boolean }>({
     severity: ({ isAway }) => (isAway ? 'warning' : 'problem'),
     mayRefuse: false,
-    cause: 'until then, the owner lacks these writes',
+    cause: 'the owner is missing these writes until they are delivered',
     remedy: ({ target, isAway }) =>
       isAway
         ? `bring ${target} back`
@@ -170,9 +176,9 @@ export const checkRows = {
   uncompared: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'its replicas may differ unnoticed',
+    cause: 'differences between its replicas may go unnoticed',
     remedy: [
-      way('see whether the comparison advances', 'carillon status'),
+      way('check whether the comparison is making progress', 'carillon status'),
       way('if not, look for errors in the logs of both hosts')
     ]
   }),
@@ -180,7 +186,7 @@ export const checkRows = {
   deletions_held: checkRow<Advice>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'they stay on the disks until every owner has agreed that they may go',
+    cause: 'they stay on disk until every owner has agreed that they can be erased',
     remedy: remedyIn
   }),
   restarts: checkRow<{ host: string }>({
@@ -198,7 +204,7 @@ export const checkRows = {
       way('see which clients, buckets and keys cause the load', 'carillon top --busiest'),
       way(
         isOfOneClient
-          ? 'then let the heaviest client keep fewer requests in flight, or set limits.requestsPerSecond. If its load is wanted, add cores or hosts: see docs/overload.md'
+          ? 'then reduce the concurrency of the busiest client, or set limits.requestsPerSecond. If its load is legitimate, add cores or hosts: see docs/overload.md'
           : 'then add cores or hosts, or send fewer requests: see docs/overload.md'
       )
     ]
@@ -208,7 +214,10 @@ export const checkRows = {
     // Limits are the operator's choice, and say nothing about the keys.
     mayRefuse: false,
     cause: 'limits keep one client or bucket from slowing down the others',
-    remedy: [way('see who it is', 'carillon log --level warn'), way('then raise the limit, or let that client send less')]
+    remedy: [
+      way('find out which client or bucket is affected', 'carillon log --level warn'),
+      way('then raise the limit, or make the client send fewer requests')
+    ]
   }),
   user_expires: checkRow<{ user: string | undefined }>({
     // Access for a short time is a normal thing to give, so it must not make the doctor fail.
@@ -217,7 +226,7 @@ export const checkRows = {
     cause: 'hosts refuse all requests of a user whose access has expired',
     remedy: ({ user }) =>
       user === undefined
-        ? [way('an admin can extend the access, and see whose it is', 'carillon user list')]
+        ? [way('an admin can see which users are affected, and extend their access', 'carillon user list')]
         : [way('if it is still needed, extend it', `carillon user change ${user} --expires 90d`)]
   }),
   http_saturated: checkRow({
@@ -232,26 +241,26 @@ export const checkRows = {
     mayRefuse: false,
     cause: 'clients keep their connections when hosts join or restart',
     remedy:
-      'give your clients and load balancers the addresses of all hosts, and let them connect again: see docs/growing.md#spread-the-clients'
+      'give your clients and load balancers the addresses of all hosts, and make them reconnect: see docs/growing.md#spread-the-clients'
   }),
   autoscaler_stuck: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'the number of hosts does not follow the load',
+    cause: 'the number of hosts is not being adjusted to the load',
     remedy:
-      'remove that obstacle: raise autoscale.hostsMax, make room on the disk, or check what starts the hosts. If the load is acceptable, raise the target'
+      'depending on the cause, raise autoscale.hostsMax, free up disk space, or check the mechanism that starts new hosts. If the load is acceptable, raise the target'
   }),
   /** The remedy depends on the setting: see `overruledSettings`. */
   setting_kept: checkRow<Advice>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'the ring keeps what a host had when it joined',
+    cause: 'the cluster keeps the value that was in effect when the host joined',
     remedy: remedyIn
   }),
   jobs_parked: checkRow<{ retry: Way }>({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'they have used up their attempts, or have failed for good',
+    cause: 'they have used up their attempts, or have failed permanently',
     remedy: ({ retry }) => [retry]
   }),
   jobs_failing: checkRow<{ retry: Way; oldestMs: number }>({
@@ -263,7 +272,7 @@ export const checkRows = {
   jobs_late: checkRow<{ bucket: string; oldestMs: number }>({
     severity: ({ oldestMs }) => (oldestMs > behindMsMax ? 'problem' : 'warning'),
     mayRefuse: false,
-    cause: 'no worker handles them, or the workers are too few',
+    cause: 'no worker handles them, or there are too few workers',
     remedy: ({ bucket }) => [way('start or add workers that handle them. To see their names', `carillon jobs --bucket ${bucket}`)]
   }),
   jobs_unmeasured: checkRow<{ bucket: string }>({
@@ -279,7 +288,7 @@ export const checkRows = {
     remedy: ({ group, flags }) => [
       way('fix its consumer'),
       way(
-        'or look up the keys, and give up on the change of one, which the group will then never handle',
+        'or list the failing keys, and skip the change to one of them. The group will never process a skipped change',
         'carillon groups',
         `carillon groups skip ${group} KEY ${flags}`
       )
@@ -288,7 +297,7 @@ export const checkRows = {
   group_starts_over: checkRow<GroupNamed>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'the hosts no longer list all changes since its position',
+    cause: 'the hosts no longer have all changes since the group’s position',
     remedy: consumersRemedy
   }),
   group_behind: checkRow<GroupNamed & { behindMs: number }>({

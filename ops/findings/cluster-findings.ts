@@ -110,7 +110,8 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
   return ranked(findings.filter(({ code }) => !(isEmbedded || hasHealedToTwo) || !askForHosts.includes(code)))
 }
 
-const uncheckedText = 'this release of the hosts reports neither disks, memory, limits nor crashes, so they were not checked'
+const uncheckedText =
+  'the hosts run a release that does not report on disks, memory, limits or crashes, so these were not checked'
 
 /** A stalled table makes its host unready. It is reported once, by the finding that has its remedy. */
 function withoutStall(reason: HealthReason, checkups: readonly HostCheckup[]): HealthReason[] {
@@ -124,7 +125,7 @@ function withoutStall(reason: HealthReason, checkups: readonly HostCheckup[]): H
 
 function dividingFindings({ name, state, waiting, dividing_share: share }: HostShown): Finding[] {
   if (share === undefined || state !== 'joining' || waiting === true) return []
-  const what = `its join is held up by the division of its table, which is ${Math.floor(100 * share)} % done`
+  const what = `its join is waiting for its table to be divided, which is ${Math.floor(100 * share)} % done`
   return found('join_awaits_division', { what, hosts: [name] })
 }
 
@@ -183,7 +184,7 @@ function reachFindings(reach: ReachOfHosts | undefined, checkups: readonly HostC
     ...checkups
       .filter(({ host, unreachable }) => unreachable.length > 0 && reach?.hosts.includes(host) !== true)
       .flatMap(({ host, unreachable }) =>
-        found('unreachable', { what: `does not reach ${unreachable.join(', ')}, although other hosts do`, hosts: [host] })
+        found('unreachable', { what: `cannot reach ${unreachable.join(', ')}, although other hosts can`, hosts: [host] })
       )
   ]
 }
@@ -202,7 +203,7 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
   return hints.flatMap(({ target, pending, oldest_ms: oldestMs }): Finding[] => {
     if (oldestMs === null || oldestMs < hintAgeMsMax) return []
     const isTargetAway = hosts.some(each => each.name === target && isAway(each))
-    const what = `${counted(pending, 'write')} for ${target} ${pending === 1 ? 'waits' : 'wait'} to be delivered, the oldest for ${durationText(oldestMs / 1_000)}`
+    const what = `${counted(pending, 'write')} for ${target} ${pending === 1 ? 'is' : 'are'} waiting to be delivered, the oldest for ${durationText(oldestMs / 1_000)}`
     return found('hints', { what, hosts: [host], away: isTargetAway ? [target] : [] }, { target, isAway: isTargetAway })
   })
 }
@@ -210,7 +211,7 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
 function uncomparedFindings({ host, uncompared = [] }: HostCheckup): Finding[] {
   const [worst, ...others] = uncompared.filter(({ ms }) => ms > uncomparedMsMax).sort((a, b) => b.ms - a.ms)
   if (worst === undefined) return []
-  const more = others.length === 0 ? '' : `; comparisons with ${counted(others.length, 'more host')} are also late`
+  const more = others.length === 0 ? '' : `; comparisons with ${counted(others.length, 'more host')} are also overdue`
   const what = `partition ${worst.partition} has not been compared with ${worst.peer} for ${durationText(worst.ms / 1_000)}${more}`
   return found('uncompared', { what, hosts: [host] })
 }
@@ -223,7 +224,7 @@ function holdFindings(hold: DeletionHold, hosts: readonly HostShown[]): Finding[
 /** @param limited missing if the queried host runs an earlier release */
 function limitFindings({ host, limited }: Pick<HostCheckup, 'host'> & Partial<HostCheckup>): Finding[] {
   if ((limited ?? 0) === 0) return []
-  const what = `refused ${counted(limited!, 'request')} in the last hour, because a client or a bucket exceeds its limits`
+  const what = `refused ${counted(limited!, 'request')} in the last hour, because a client or a bucket exceeded its limits`
   return found('limited', { what, hosts: [host] })
 }
 

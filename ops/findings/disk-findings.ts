@@ -10,18 +10,21 @@ export function diskFindings(facts: DiskFacts, absent: readonly string[] = []): 
   const { bytes, used_bytes: used, data_free_bytes: inside = 0, full_in_seconds: seconds, growth } = facts
   if (bytes === 0) return []
   const disk = { ...facts, absent }
-  const what = `the disk is ${Math.floor((100 * used) / bytes)} % full, ${bytesText(bytes - used)} are free`
+  const what = `the disk is ${Math.floor((100 * used) / bytes)} % full, with ${bytesText(bytes - used)} free`
   const why = 'that is above the high-water mark (storage.highWater), so new values may be refused'
   const refusing = found('disk_high_water', { what, why }, disk)
   if (refusing.length > 0) return refusing
-  const reuse = hasRoomInside(disk) ? `new values reuse ${bytesText(inside)} more inside the host’s files` : undefined
-  const pace = growth === undefined ? 'its recent pace' : `the pace of the last ${durationText(growth.observed_seconds)}`
+  const reuse = hasRoomInside(disk)
+    ? `new values can also reuse ${bytesText(inside)} of free space inside the host’s files`
+    : undefined
+  const pace =
+    growth === undefined ? 'its recent growth rate' : `the growth rate of the last ${durationText(growth.observed_seconds)}`
   const forecast = {
-    what: `at ${pace} the disk will be full in ${durationText(seconds ?? 0)}`,
+    what: `at ${pace}, the disk will be full in ${durationText(seconds ?? 0)}`,
     why:
       absent.length === 0 || growsByOthers(disk)
         ? undefined
-        : `nothing expired or deleted is erased while ${listed(absent)} ${absent.length === 1 ? 'is' : 'are'} down`
+        : `expired and deleted values are not erased while ${listed(absent)} ${absent.length === 1 ? 'is' : 'are'} down`
   }
   return [...found('disk_full', { what, why: reuse }, disk), ...found('disk_filling', forecast, disk)]
 }

@@ -42,15 +42,15 @@ export function entryFindings(checkups: readonly HostCheckup[], hosts: readonly 
     return `${named.join(', ')}${some.length > namedMax ? ` and ${some.length - namedMax} more` : ''}`
   }
   return found('clients_uneven', {
-    what: `${percentOf(busy)} of plain NATS and HTTP requests enter at ${busy.length} of ${entries.length} hosts`,
+    what: `${percentOf(busy)} of plain NATS and HTTP requests arrive at ${busy.length} of ${entries.length} hosts`,
     why: `in the last ${enteredMinutes} minutes, most went to ${listOf(busy)}, and few to ${listOf(underused)}`
   })
 }
 
-/** Whether more HTTP requests enter at a host than its one thread for them can serve. */
+/** Whether more HTTP requests arrive at a host than its one thread for them can serve. */
 export function httpFindings({ host, http_utilization: share = 0 }: HostCheckup): Finding[] {
   if (share < saturatedFrom) return []
-  const why = `it was utilized to ${Math.round(100 * share)} % in the last ${httpSeconds} s`
+  const why = `it was busy ${Math.round(100 * share)} % of the time in the last ${httpSeconds} s`
   return found('http_saturated', { what: 'the HTTP thread is saturated', why, hosts: [host] })
 }
 

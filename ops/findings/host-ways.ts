@@ -21,11 +21,11 @@ interface Called {
 
 export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Called = host): Remedy {
   const isStopped = hasStopped(host.name, cluster)
-  const start = isStopped ? 'start it again once its process has ended' : 'start it again, or restart it if it hangs'
-  if (host.state === 'suspect') return isStopped ? start : 'it may only be slow: look again in a few seconds'
+  const start = isStopped ? 'start it again once its process has exited' : 'start it again, or restart it if it hangs'
+  if (host.state === 'suspect') return isStopped ? start : 'it may just be slow: check again in a few seconds'
   const { successor } = host
   if (successor !== undefined)
-    return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
+    return `this is the former identity of ${successor}, which will take its place once all other hosts are running or being removed`
   const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
   const succession = successionOf(cluster, host.name)
@@ -37,7 +37,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
       ? []
       : [
           way(
-            `or let the cluster heal: ${healingText(healing, durationText)}. To give it longer, while its keys lack a copy`,
+            `or let the cluster heal: ${healingText(healing, durationText)}. To wait longer for the host, during which its keys are missing a replica`,
             longerPause(healing)
           )
         ]),
@@ -87,7 +87,7 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   // The plan's successor is gone too, so the plan cannot be completed.
   const abort = staged === undefined ? [] : ['carillon abort']
-  const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is away too`}`
+  const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
   const isNamed = knowsSuccessors(cluster)
   const start = hostCommand(
@@ -99,11 +99,12 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   // If several hosts are down, writes may be lost, so a successor does not begin by itself.
   if (absent.length > 1 || !isNamed)
     return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
-  const release = (cluster.wire ?? 0) < wireOfSuccessors ? '. Give it the newest release in the cluster, and follow its log' : ''
-  const restage = isPlanLocked ? `. The plan that ${name} keeps ends with it, so stage its changes again afterwards` : ''
+  const release =
+    (cluster.wire ?? 0) < wireOfSuccessors ? '. Install the newest release that the cluster runs on it, and watch its log' : ''
+  const restage = isPlanLocked ? `. This aborts the plan that ${name} manages, so stage its changes again afterwards` : ''
   return [
     way(
-      `${text}. It takes over by itself after a minute${release}${restage}${staged === undefined ? '' : caveat}`,
+      `${text}. It takes over automatically after a minute${release}${restage}${staged === undefined ? '' : caveat}`,
       ...abort,
       start
     )
@@ -121,8 +122,8 @@ export function unblockingText(cluster: ClusterOutline, newcomer: string | null)
   const [dead, other] = absentNames(cluster.hosts.filter(host => host.dc === dc && host.partitions > 0))
   if (dead === undefined || other !== undefined) return 'start the hosts that are down, or replace or remove them'
   const succession = successionOf(cluster, dead)
-  if (succession !== undefined) return `the join continues by itself once ${succession.host} has replaced ${dead}`
-  const how = knowsSuccessors(cluster) ? `: a new host with --replaces ${dead} goes before this join` : ''
+  if (succession !== undefined) return `the join continues automatically once ${succession.host} has replaced ${dead}`
+  const how = knowsSuccessors(cluster) ? `: a new host with --replaces ${dead} takes priority over this join` : ''
   return `start ${dead} again. If it will never return, remove or replace it${how}`
 }
 
@@ -139,7 +140,7 @@ function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }
   if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]
   // The cluster refuses to copy more data to disks that are full.
   if (cluster.health?.reasons.some(({ code }) => code === 'no_room') === true) return []
-  const text = `let the other hosts take over its data, if their disks have room${ofZones('This')}`
+  const text = `let the other hosts take over its data, if they have enough disk space${ofZones('This')}`
   return [way(text, `carillon remove ${name}${wait}`)]
 }
 
@@ -158,8 +159,8 @@ export function thirdHostWays(cluster: ClusterOutline, without: readonly string[
   return [
     way(
       held === undefined
-        ? `start ${without.length > 1 ? 'one of ' : ''}${listed(without)} again: it sets its old data aside, and joins by itself`
-        : `remove what holds the join of ${held.name} back, as carillon doctor describes`
+        ? `start ${without.length > 1 ? 'one of ' : ''}${listed(without)} again: it will set its old data aside and rejoin automatically`
+        : `fix the problem that keeps ${held.name} from joining, as carillon doctor describes`
     ),
     way(`or add a third host${setUpText(cluster)}`, hostCommand(cluster, { name, zone: isOneZone ? zone : 'ZONE', dc }))
   ]

@@ -8,7 +8,7 @@ export function logFindings({ files, repairs }: LogDamageFacts = { files: 0, rep
   const damaged = (count: number): string => `the commit log was damaged in ${counted(count, 'file')}`
   return [
     ...(files === 0 ? [] : found('log_damaged', `${damaged(files)}, and the writes there are lost unless another host has them`)),
-    ...(repairs === 0 ? [] : found('log_repaired', `${damaged(repairs)} during this run, but all writes were saved`))
+    ...(repairs === 0 ? [] : found('log_repaired', `${damaged(repairs)} since the host started, but no writes were lost`))
   ]
 }
 
@@ -23,7 +23,7 @@ export function stallFindings(stall: TableStall | undefined): Finding[] {
 /** See `MachineFacts.has_lost_records`. */
 export function lossFindings(hasLostRecords = false): Finding[] {
   if (!hasLostRecords) return []
-  return found('records_lost', 'damaged records had no other copy and were dropped, so their keys read as absent')
+  return found('records_lost', 'damaged records were dropped because no other copy exists, so reads of their keys find no value')
 }
 
 /** See `MachineFacts.damaged_parts`. */

@@ -50,7 +50,7 @@ function spaceFindings({ disk: { data_bytes: bytes = 0, data_free_bytes: free = 
 
 function divisionFindings({ undivided, disk }: MachineFacts, host: string): Finding[] {
   if (undivided === undefined) return []
-  const what = `the table has ${bytesText(disk.table_bytes ?? 0)} in one file`
+  const what = `the table is a single file of ${bytesText(disk.table_bytes ?? 0)}`
   const { why } = undivided
   return found('table_undivided', why === undefined ? what : { what: `${what}, and cannot be divided`, why }, { host })
 }
@@ -58,7 +58,10 @@ function divisionFindings({ undivided, disk }: MachineFacts, host: string): Find
 function partMemoryFindings({ disk: { table_parts: parts = 0 }, memory: { bytes } }: MachineFacts): Finding[] {
   const needed = partsMemoryBytes(parts)
   if (needed <= bytes * compactedMemoryShare) return []
-  return found('parts_memory', `the table’s ${parts} parts take up to ${bytesText(needed)} of ${bytesText(bytes)} memory`)
+  return found(
+    'parts_memory',
+    `the table’s ${parts} parts can use up to ${bytesText(needed)} of the ${bytesText(bytes)} of memory`
+  )
 }
 
 function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts, nowMs: number): Finding[] {
@@ -72,22 +75,27 @@ function memoryFindings({ memory: { bytes, available_bytes: left, swapped_bytes:
   return [
     ...(left === null
       ? []
-      : found('memory', `only ${bytesText(left)} of ${bytesText(bytes)} memory are available`, { shareLeft: left / bytes })),
+      : found('memory', `only ${bytesText(left)} of the ${bytesText(bytes)} of memory is available`, {
+          shareLeft: left / bytes
+        })),
     ...(swapped === null || swapped < swappedBytesMin
       ? []
-      : found('swapped', `${bytesText(swapped)} of the host’s memory are in the swap space`))
+      : found('swapped', `${bytesText(swapped)} of the host’s memory is swapped out`))
   ]
 }
 
 function fileFindings({ open_files: { limit, used } }: MachineFacts): Finding[] {
   if (limit === null) return []
-  const what = `only ${limit} files and connections may be open${used === null ? '' : `, and ${used} are`}`
+  const what = `the limit on open files and connections is only ${limit}${used === null ? '' : `, and ${used} are open`}`
   return found('open_files', what, { used: used ?? 0, limit })
 }
 
 function addressFindings({ address_space_left_bytes: left }: MachineFacts): Finding[] {
   if (left === null || left >= threadBytes) return []
-  return found('address_space', `only ${bytesText(Math.max(0, left))} of address space are left, too little to restart a thread`)
+  return found(
+    'address_space',
+    `only ${bytesText(Math.max(0, left))} of address space is left, which is too little to restart a thread`
+  )
 }
 
 function kernelFindings({ kernel: { waiting_connections_max: waiting, commit_left_bytes: left } }: MachineFacts): Finding[] {
@@ -114,5 +122,5 @@ function natsFindings({ nats_server_version: version }: MachineFacts): Finding[]
 
 function nodeFindings({ node_version: version }: MachineFacts): Finding[] {
   if (!version || Number.parseInt(version, 10) >= nodeMajorMin) return []
-  return found('node_outdated', { what: `Node ${version} is outdated`, why: 'it gets no more security fixes' })
+  return found('node_outdated', { what: `Node ${version} is outdated`, why: 'it no longer receives security fixes' })
 }

@@ -15,13 +15,13 @@ export type DiskSituation = DiskFacts & { readonly absent: readonly string[] }
 export function outageRemedy(absent: readonly string[]): string | undefined {
   if (absent.length === 0) return undefined
   const it = absent.length === 1 ? 'it' : 'them'
-  return `start ${listed(absent)} again, or replace or remove ${it}, so that hosts erase again. Until then, only more disk space helps; see ${fullDiskPage}`
+  return `start ${listed(absent)} again, or replace or remove ${it}, so that expired and deleted values can be erased again. Until then, only adding disk space helps; see ${fullDiskPage}`
 }
 
 /** More hosts help only if the host's own files take most of the disk. */
 function roomRemedy({ used_bytes: used, data_bytes: own = used, absent }: DiskSituation, effect: string): string {
   if (2 * own <= used) return `delete other files on that disk, or enlarge it: ${effect}; see ${fullDiskPage}`
-  return outageRemedy(absent) ?? `free space, enlarge the disk, or add hosts: ${effect}; see ${fullDiskPage}`
+  return outageRemedy(absent) ?? `free up space, enlarge the disk, or add hosts: ${effect}; see ${fullDiskPage}`
 }
 
 const fullShares = Object.freeze({ warning: 0.85, problem: 0.95 })
@@ -41,8 +41,8 @@ export const machineRows = {
   disk_high_water: checkRow<DiskSituation>({
     severity: ({ refuses_writes: refusesWrites }) => refusesWrites && 'problem',
     mayRefuse: true,
-    cause: 'the rest of the disk is kept for deletes and repair',
-    remedy: disk => roomRemedy(disk, 'writes resume once there is room')
+    cause: 'the rest of the disk is reserved for deletes and repair',
+    remedy: disk => roomRemedy(disk, 'writes resume once there is enough free space')
   }),
   /** Once it has no room at all, there is also the reason `no_room`. The alert `CarillonDiskFills` has the lower share. */
   disk_full: checkRow<DiskSituation>({
@@ -63,9 +63,9 @@ export const machineRows = {
     cause: 'a full disk refuses writes',
     remedy: disk =>
       growsByOthers(disk)
-        ? `other files grow faster than the host’s own: find what else writes to that disk, and stop it; see ${fullDiskPage}`
+        ? `other files are growing faster than the host’s data: find what else writes to that disk, and stop it; see ${fullDiskPage}`
         : (outageRemedy(disk.absent) ??
-          `free space, enlarge the disk, or add hosts: writes are refused once it is full; see ${fullDiskPage}`)
+          `free up space, enlarge the disk, or add hosts: writes are refused once it is full; see ${fullDiskPage}`)
   }),
   free_in_files: checkRow<{ host: string }>({
     severity: 'warning',
@@ -76,51 +76,54 @@ export const machineRows = {
   table_undivided: checkRow<{ host: string }>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'joins and backups read a large file leaf by leaf, and it does not shrink by itself',
+    cause:
+      'joins and backups cannot read a large file sequentially, which makes them much slower, and the file does not shrink automatically',
     remedy: ({ host }) => [way('divide it (see docs/storage.md#a-divided-table)', `carillon compact --divide --host ${host}`)]
   }),
   join_awaits_division: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'a move waits up to a minute for a division, and then shares the disk with it',
-    remedy: 'wait; if the division does not advance, check the disk and the log of that host'
+    cause: 'a data transfer waits up to a minute for the table to be divided, and after that both compete for the disk',
+    remedy: 'wait; if the division makes no progress, check the disk and the log of that host'
   }),
   parts_lost: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'a file in table/parts was missing, damaged, or from another time or table',
+    cause: 'a file in table/parts was missing or damaged, or came from another table or another point in time',
     remedy: 'check the disk, then move table/parts/*.damaged out of the data directory; see docs/storage.md#a-lost-part'
   }),
   log_damaged: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'the disk has changed or lost what was flushed',
+    cause: 'the disk corrupted or lost data that had been flushed',
     remedy: 'check the disk, then move log/*.damaged out of the data directory; see docs/recovery.md#go-on-after-a-damaged-log'
   }),
   log_repaired: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'the disk or another program has changed the log',
-    remedy: 'check the disk and the memory of the machine, and that no clean-up removes log/*.log'
+    cause: 'the disk or another program modified the commit log',
+    remedy: 'check the disk and the memory of the machine, and make sure that no cleanup job deletes log/*.log'
   }),
   files_moved: checkRow({
     severity: 'problem',
     mayRefuse: true,
-    cause: 'new writes would not be found at the next start',
+    cause: 'new writes would be missing after the next restart',
     remedy:
-      'move it back, or restart if it is only a lock file; if the only copy was deleted, take a backup before you stop; see docs/storage.md#files-that-change-while-in-use'
+      'move the file back, or restart the host if it is only a lock file. If the only copy was deleted, take a backup before you stop the host; see docs/storage.md#files-that-change-while-in-use'
   }),
   table_stalled: checkRow({
     severity: 'problem',
     mayRefuse: true,
-    cause: 'its disk is full, fails or hangs',
-    remedy: 'check the disk and its free space; keep the files in log/, which hold the writes until the table continues'
+    cause: 'its disk is full, failing or hanging',
+    remedy:
+      'check the disk and its free space; keep the files in log/, which hold the writes until the table can be written again'
   }),
   records_lost: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'the disk has changed what was stored',
-    remedy: 'check the disk, write the keys in the file lost-records of the data directory again, then delete that file'
+    cause: 'the disk corrupted stored data',
+    remedy:
+      'check the disk. The file lost-records in the data directory lists the affected keys: write them again, then delete that file'
   }),
   /** Hosts warn 21 days before a certificate expires, and alerts fire 14 days before. */
   certificate: checkRow<{ secondsLeft: number }>({
@@ -129,7 +132,7 @@ export const machineRows = {
     cause: 'clients and other hosts refuse an expired certificate',
     remedy: [
       way(
-        'replace the files of tls.cert and tls.key. No restart is needed, but under systemd a reload is',
+        'replace the files of tls.cert and tls.key. No restart is needed. If the host runs under systemd, reload it',
         'systemctl reload carillon'
       )
     ]
@@ -137,20 +140,22 @@ export const machineRows = {
   memory: checkRow<{ shareLeft: number }>({
     severity: ({ shareLeft }) => below({ warning: 0.1, problem: 0.05 }, shareLeft),
     mayRefuse: false,
-    cause: 'the programs of this machine need nearly all of it',
-    remedy: 'add memory, or move other programs: the system ends processes once none is left'
+    cause: 'the programs on this machine are using nearly all of its memory',
+    remedy: 'add memory, or move other programs off this machine: the operating system kills processes when memory runs out'
   }),
   parts_memory: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'the table has too many parts for this machine, so some may keep their free space until a restart',
-    remedy: 'add memory, or replace the host by an empty one, which gets fewer parts; see docs/storage.md#a-divided-table'
+    cause:
+      'the table has too many parts for this machine, so some of them may not release their free space until the host restarts',
+    remedy:
+      'add memory, or replace the host with an empty one, whose table will have fewer parts; see docs/storage.md#a-divided-table'
   }),
   swapped: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'the machine is or was short of memory',
-    remedy: 'add memory, or turn swapping off (swapoff -a): requests wait for the disk'
+    remedy: 'add memory, or disable swap (swapoff -a): swapping makes requests wait for the disk'
   }),
   open_files: checkRow<{ used: number; limit: number }>({
     severity: ({ used, limit }) =>
@@ -162,31 +167,36 @@ export const machineRows = {
   address_space: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'each thread reserves far more addresses than it uses',
+    cause: 'each thread reserves far more address space than it uses',
     remedy: 'raise the limit (ulimit -v unlimited)'
   }),
   kernel: checkRow<{ setting: 'overcommit_memory' | 'somaxconn' }>({
     severity: ({ setting }) => (setting === 'overcommit_memory' ? 'problem' : 'warning'),
     mayRefuse: false,
-    cause: 'a setting of the kernel is too tight for a host',
+    cause: 'a kernel setting is too restrictive for a host',
     remedy: ({ setting }) =>
       setting === 'overcommit_memory'
-        ? [way('add swap space, or allow overcommitting', 'sysctl -w vm.overcommit_memory=0')]
-        : [way('raise it, or clients that return at once are refused', 'sysctl -w net.core.somaxconn=4096')]
+        ? [way('add swap space, or allow memory overcommit', 'sysctl -w vm.overcommit_memory=0')]
+        : [
+            way(
+              'raise it, so that connections are not refused when many clients reconnect at once',
+              'sysctl -w net.core.somaxconn=4096'
+            )
+          ]
   }),
   nats_server_outdated: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'later versions have fixed this',
     remedy: [
-      way('name a current server in nats.server, or install one as the host’s user', 'carillon setup'),
+      way('set nats.server to a current nats-server, or install one as the user that runs the host', 'carillon setup'),
       way('then restart the host')
     ]
   }),
   node_outdated: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'Carillon works on it, but flaws in Node stay open',
+    cause: 'Carillon works on it, but vulnerabilities in this version of Node remain unfixed',
     remedy: 'install Node 24 or later, then restart the host, or the program that has opened the store'
   }),
   // Only the doctor finds the rest, on a machine where no host runs.
@@ -200,24 +210,24 @@ export const machineRows = {
     severity: 'problem',
     mayRefuse: false,
     cause: 'a data directory belongs to one host',
-    remedy: 'correct the settings name and data'
+    remedy: 'correct the host’s name (--name) or its data directory (--data)'
   }),
   own_cluster: checkRow({
     severity: 'warning',
     mayRefuse: false,
     cause: 'two clusters cannot be merged',
-    remedy: 'to join another cluster, use an empty data directory; to keep this data, leave out join'
+    remedy: 'to join another cluster, use an empty data directory; to keep this data, remove the join setting'
   }),
   nats_server: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'each host runs a nats-server',
+    cause: 'each host needs its own nats-server',
     remedy: [way('install one', 'carillon setup')]
   }),
   port_taken: checkRow({
     severity: 'problem',
     mayRefuse: false,
-    cause: 'a host does not start without its ports',
-    remedy: 'end the other program, or give hosts another port'
+    cause: 'a host cannot start unless it can open all of its ports',
+    remedy: 'stop the other program, or configure a different port for the host'
   })
 }

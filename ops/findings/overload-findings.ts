@@ -11,10 +11,10 @@ export function overloadFindings({ hosts, heaviest_client: heaviest }: CheckupSh
   const overloaded = hosts.filter(host => host.overloaded !== undefined)
   if (overloaded.length === 0) return []
   const refusals = overloaded.reduce((sum, host) => sum + host.overloaded!, 0)
-  const what = `refused ${counted(refusals, 'request')} for overload in the last minute`
+  const what = `refused ${counted(refusals, 'request')} in the last minute because of overload`
   const places = heaviest?.addresses?.length ? ` at ${heaviest.addresses.join(', ')}` : ''
   const name = heaviest?.client === undefined ? '' : `, ${JSON.stringify(heaviest.client)}${places},`
-  const why = heaviest && `the heaviest client${name} caused ${Math.round(100 * heaviest.share)} % of the load`
+  const why = heaviest && `the busiest client${name} caused ${Math.round(100 * heaviest.share)} % of the load`
   const isOfOneClient = (heaviest?.share ?? 0) >= dominantShare
   return found('overloaded', { what, why, hosts: overloaded.map(({ host }) => host) }, { isOfOneClient })
 }

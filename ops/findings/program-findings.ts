@@ -102,7 +102,7 @@ function groupFindings(group: GroupShown): Finding[] {
   // Without a grant for the keys, only the age of the oldest unconfirmed change is known.
   const oldestMs = failing[0]?.age_ms ?? behindMs
   if (count > 0) return found('group_failing', `${name} is failing on ${counted(count, 'key')}`, { oldestMs, ...named })
-  if (group.starts_over) return found('group_starts_over', `${name} has to get all keys again`, named)
+  if (group.starts_over) return found('group_starts_over', `${name} has to read all keys again`, named)
   return found('group_behind', `${name} is ${durationText(behindMs / 1_000)} behind`, { behindMs, ...named })
 }
 

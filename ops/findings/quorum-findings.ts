@@ -30,7 +30,7 @@ export function lostReasons(ring: RingShown, hosts: readonly HostShown[]): Healt
 export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Finding[] {
   const { count, away } = partitionsWith(ring, hosts, spare => spare === 0)
   if (count === 0) return []
-  const what = `${count} of ${counted(ring.owners.length, 'partition')} lose their quorum if one more host fails`
+  const what = `${count} of ${counted(ring.owners.length, 'partition')} will lose their quorum if one more host fails`
   return found('quorum_at_risk', { what, away }, { away, replicas: ring.replicas })
 }
 
@@ -66,7 +66,7 @@ function needsFindings(
   clusterN: number,
   adding: (missing: number) => Way
 ): Finding[] {
-  const subject = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
+  const subject = bucket === undefined ? 'buckets with default properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
   const needed = (usual: number): number => (usual === 0 ? quorumOf(copies) : Math.min(usual, copies))
   const findings: Finding[] = []

@@ -22,11 +22,11 @@ const strainWords = {
   overloaded: {
     detail: 'overloaded',
     cause: 'more requests arrive than can be served, so some are refused or time out',
-    remedy: 'send fewer requests, or add cores or hosts: this ends by itself once the load falls'
+    remedy: 'send fewer requests, or add cores or hosts: the host recovers automatically once the load drops'
   },
   late: {
     detail: 'not answering in time',
-    cause: 'test requests time out, because of an overload or because something hangs',
+    cause: 'test requests time out, because the host is overloaded or part of it is hanging',
     remedy: 'if the CPU or the disk is busy, send fewer requests, or add cores or hosts. If both are idle, look at the log'
   }
 }
@@ -40,7 +40,7 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ partitions, of, dc }) =>
       `${partitions} of ${counted(of, 'partition')}${dc === undefined ? '' : ` in ${dc}`} have no quorum`,
-    cause: 'too many of the hosts that hold them do not answer, so requests for their keys are refused',
+    cause: 'too many of the hosts that store them are not answering, so requests for their keys are refused',
     remedy: 'start the hosts that are down, or restart them if they hang: their data is kept',
     causedBy: ({ dc }, { hosts }) => awayNames(hosts.filter(host => dc === undefined || host.dc === dc))
   }),
@@ -50,7 +50,7 @@ export const reasonRows = {
     holdsStop: true,
     detail: pauseText,
     cause:
-      'a group runs only while a majority of these hosts answers. If the network is partitioned, groups continue on the side that has one',
+      'a group runs only while a majority of these hosts is reachable. If the network is partitioned, groups continue on the side that has the majority',
     remedy: (pause, { hosts }) =>
       pauseRemedy(
         pause,
@@ -64,16 +64,17 @@ export const reasonRows = {
     mayRefuse: true,
     holdsStop: false,
     detail: ({ full, partitions, of, inside }) =>
-      `${listed(full)} ${full.length === 1 ? 'has' : 'have'} ${inside ? 'room only inside the table' : 'no room for new values'}, so ` +
+      `${listed(full)} ${full.length === 1 ? 'has' : 'have'} ${inside ? 'free space only inside the table' : 'no disk space for new values'}, so ` +
       (partitions === 0 ? 'some writes may be refused' : `${partitions} of ${counted(of, 'partition')} refuse writes`),
-    cause: 'a write needs a quorum of owners below the high-water mark, and no owner whose own data has gone far beyond it',
-    knownCause: ({ inside }) => inside && 'the table reuses its free space, but the commit log has little room beside it',
+    cause:
+      'a write needs a quorum of owners whose disks are below the high-water mark. It is also refused if the data of any one owner is far above that mark',
+    knownCause: ({ inside }) => inside && 'the table reuses its free space, but little disk space is left for the commit log',
     remedy: ({ full, blocking, inside }, { hosts }) =>
-      (inside && `give the commit log room: enlarge the disk a little, or shrink the files; see ${fullDiskPage}`) ??
+      (inside && `make space for the commit log: enlarge the disk slightly, or shrink the files; see ${fullDiskPage}`) ??
       outageRemedy(absentNames(hosts)) ??
-      'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves' +
+      'free up space on these disks, enlarge them, delete keys, or add hosts: writes then resume automatically' +
         (blocking !== undefined && full?.length === 1
-          ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it`
+          ? `. Or move data off ${listed(blocking)} by lowering its weight, or replace it`
           : '') +
         `; see ${fullDiskPage}`
   }),
@@ -82,7 +83,7 @@ export const reasonRows = {
     severity: 'warning',
     mayRefuse: false,
     holdsStop: true,
-    detail: ({ joined, of }) => `${joined} of the ${of} hosts that found this cluster ${joined === 1 ? 'has' : 'have'} joined`,
+    detail: ({ joined, of }) => `${joined} of the ${of} founding hosts ${joined === 1 ? 'has' : 'have'} joined`,
     cause: 'the others have not started yet',
     remedy: 'start the other hosts'
   }),
@@ -92,12 +93,12 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ dc, phase }) =>
       phase === 'closed'
-        ? `datacenter ${dc} is being removed, and takes no writes`
-        : `datacenter ${dc} is removed, and its consistent buckets have no heir yet`,
+        ? `datacenter ${dc} is being removed, and does not accept writes`
+        : `datacenter ${dc} has been removed, but no other datacenter has taken over its consistent buckets yet`,
     cause: 'its removal is not complete',
     remedy: ({ dc = 'NAME' }) => [
       way(
-        'keep its hosts running until it has handed its data over, and complete the removal',
+        'keep its hosts running until it has handed over its data, then complete the removal',
         `carillon remove --datacenter ${dc}`
       )
     ]
@@ -110,7 +111,7 @@ export const reasonRows = {
     detail: ({ state, stopped }) =>
       stopped ? 'down after a planned stop' : state === 'down' ? 'down' : 'does not answer and may be down',
     named: (host, detail) => awayText([host], detail),
-    cause: 'the other hosts get no answer: a process has ended or hangs, or the network is cut',
+    cause: 'the other hosts get no answer from it: its process has exited or is hanging, or the network has failed',
     knownCause: ({ stopped }) => stopped && 'it told the other hosts that it was stopping',
     remedy({ host }, cluster) {
       const member = cluster.hosts.find(({ name }) => name === host)
@@ -122,7 +123,7 @@ export const reasonRows = {
     severity: 'problem',
     mayRefuse: false,
     holdsStop: true,
-    detail: ({ without }) => `the cluster has healed without ${listed(without)}, so only two hosts hold its data`,
+    detail: ({ without }) => `the cluster has healed by removing ${listed(without)}, so only two hosts hold its data`,
     cause: 'if one of the two fails, no key can be read or written',
     remedy: ({ without = [] }, cluster) => thirdHostWays(cluster, without)
   }),
@@ -132,9 +133,9 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ cause, piled_up: isFull }) => `degraded: ${degradedText({ cause, isFull })}`,
     named: is,
-    cause: 'it stores writes late or not at all. Requests bypass it as long as most hosts are well',
+    cause: 'it stores writes slowly or not at all. Requests bypass it as long as a majority of hosts is healthy',
     remedy:
-      'look for other programs that use its disk, and for errors in the log of its system. If the disk does not recover, replace the host'
+      'look for other programs that use its disk, and for errors in its system log. If the disk does not recover, replace the host'
   }),
   network_slow: reasonRow({
     severity: 'warning',
@@ -143,7 +144,7 @@ export const reasonRows = {
     detail: () => `degraded: ${degradedText({ cause: 'network_slow', isFull: false })}`,
     named: is,
     cause: 'requests that need it take longer',
-    remedy: 'check its link for errors and other traffic, and whether it runs far from the other hosts'
+    remedy: 'check its network link for errors and competing traffic, and check whether it is located far from the other hosts'
   }),
   /** `missing` is that of the host's `/readyz`. */
   host_unready: reasonRow<{ missing: readonly string[]; strain?: Strain }>({
@@ -155,12 +156,12 @@ export const reasonRows = {
         ? strainWords[strain].detail
         : `${missing[0]}${missing.length > 1 ? ` (and ${missing.length - 1} more in its /readyz)` : ''}`,
     named: (host, detail, { strain }) => (strain ? is(host, detail) : `${host}: ${detail}`),
-    cause: 'its process runs, but its own test requests fail',
+    cause: 'its process is running, but its own test requests fail',
     knownCause: ({ strain }) => strain && strainWords[strain].cause,
     remedy: ({ strain }) =>
       strain
         ? strainWords[strain].remedy
-        : 'follow its other findings; if it has none, look at its log, and restart it if this stays'
+        : 'fix the other findings for this host first. If there are none, check its log, and restart it if the problem persists'
   }),
   actor_crashing: reasonRow<{ actor: string; error: string }>({
     severity: 'problem',
@@ -176,13 +177,13 @@ export const reasonRows = {
     mayRefuse: false,
     holdsStop: true,
     detail: ({ change }) =>
-      `${change === 'ring' ? 'the change of the ring' : 'the rise of a bucket’s n'} waits for room on its disk`,
-    cause: 'it fetches no more data, so that deletes keep working',
+      `${change === 'ring' ? 'the ring change' : 'the increase of a bucket’s n'} is waiting for free space on its disk`,
+    cause: 'it has stopped fetching data, to leave enough space for deletes',
     remedy: ({ change }, { plan, hosts }) => [
       way(`enlarge its disk${absentNames(hosts).length > 0 ? '' : ', or delete keys'}; see ${roomPage}`),
       change === 'ring' && plan
-        ? way('or take the change back, which also cancels the rest of the plan', 'carillon abort')
-        : way('or take the change back')
+        ? way('or undo the change, which also cancels the rest of the plan', 'carillon abort')
+        : way('or undo the change')
     ]
   }),
   /** `disk_of` is the newcomer itself, or an owner that would gain partitions. */
@@ -190,10 +191,10 @@ export const reasonRows = {
     severity: 'problem',
     mayRefuse: false,
     holdsStop: false,
-    detail: ({ disk_of: name }) => `its join waits, because the data would not fit on the disk of ${name}`,
-    cause: 'it owns nothing so far, and joins by itself once there is room',
+    detail: ({ disk_of: name }) => `its join is on hold, because the data would not fit on the disk of ${name}`,
+    cause: 'it owns no partitions yet, and will join automatically once there is enough disk space',
     remedy: ({ disk_of: name }, { hosts }) =>
-      `enlarge the disk of ${name}${absentNames(hosts).length > 0 ? '' : ', or start further hosts, which then share the data'}. To go on without room, or to give up, see ${roomPage}`
+      `enlarge the disk of ${name}${absentNames(hosts).length > 0 ? '' : ', or start more hosts to share the data'}. To join anyway, or to cancel the join, see ${roomPage}`
   }),
   /** The members are those of `Misplacement`. A host in the stage `outside` is not among the hosts of the cluster. */
   host_misplaced: reasonRow<Omit<Misplacement, 'host'>>({
@@ -202,7 +203,7 @@ export const reasonRows = {
     holdsStop: false,
     detail: members => misplacementText({ ...members, host: 'it' }).detail,
     named: (host, _, members) => misplacementText({ ...members, host }).detail,
-    cause: 'its settings look like a mistake, which its join would make permanent',
+    cause: 'its settings look wrong, and joining would make them permanent',
     // No host sends this reason without its members.
     remedy: reason => remedyIn(misplacementText(reason as Misplacement))
   }),
@@ -212,11 +213,11 @@ export const reasonRows = {
     mayRefuse: false,
     holdsStop: false,
     detail: ({ dc, from, seconds, keys }) =>
-      `datacenter ${dc} is ${durationText(seconds)} behind ${from}, and lacks the latest write of ${counted(keys, 'key')}`,
-    cause: 'it is or was out of reach, or the link is too narrow. Reads there may return older values',
+      `datacenter ${dc} is ${durationText(seconds)} behind ${from}, and is missing the latest write of ${counted(keys, 'key')}`,
+    cause: 'it is or was unreachable, or the network link has too little bandwidth. Reads there may return older values',
     remedy: [
       way('see whether it catches up', 'carillon replication'),
-      way('if not, check its hosts, and that the link carries what clients write')
+      way('if not, check its hosts, and check that the link has enough bandwidth for the clients’ writes')
     ],
     causedBy({ dc }, { hosts }) {
       // While any of its hosts is up, the link may be the cause. If `dc` is missing, a datacenter without hosts is the one.
@@ -239,9 +240,9 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ phase }) => (phase === 'joining' ? 'still joining' : 'leaving'),
     named: is,
-    cause: 'partitions move between hosts',
+    cause: 'partitions are moving between hosts',
     remedy: ({ phase }) =>
-      `nothing to do, unless it ${phase === undefined ? 'waits for a plan: then stage its join, and commit' : 'stays like this'}`
+      `nothing to do, unless it ${phase === undefined ? 'is waiting for a plan: in that case, stage its join and commit the plan' : 'stays in this state'}`
   }),
   /** `progress` is a sentence without its subject, which also says what the successor waits for. */
   host_replacing: reasonRow<{ replaces: string; progress: string }>({
@@ -250,8 +251,8 @@ export const reasonRows = {
     holdsStop: true,
     detail: ({ progress }) => progress,
     named: (host, detail) => `${host} ${detail}`,
-    cause: 'its setting replaces names a host that is down',
-    remedy: 'nothing to do, unless it says what it needs'
+    cause: 'it was started with --replaces, which names a host that is down',
+    remedy: 'nothing to do, unless it reports that it needs something'
   }),
   successor_refused: reasonRow<{ replaces: string; progress: string }>({
     severity: 'warning',
@@ -259,15 +260,15 @@ export const reasonRows = {
     holdsStop: false,
     detail: ({ progress }) => progress,
     named: (host, detail) => `${host} ${detail}`,
-    cause: 'the setting replaces applies only to a host that has been down ever since its successor first started',
-    remedy: 'decide whether it replaces a host or joins; see docs/recovery.md#replace-a-host'
+    cause: '--replaces applies only to a host that has been down ever since its successor first started',
+    remedy: 'decide whether it should replace a host or join as an additional one; see docs/recovery.md#replace-a-host'
   }),
   join_blocked: reasonRow({
     severity: 'warning',
     mayRefuse: false,
     holdsStop: true,
     detail: () => 'cannot join while another host is down',
-    cause: 'a change of the ring needs all of its hosts',
+    cause: 'the ring can only change while all of its hosts are up',
     remedy: ({ host }, cluster) => unblockingText(cluster, host),
     causedBy: allAway
   })

@@ -19,6 +19,6 @@ export function userFindings(users: readonly ExpiringUser[], nowMs: number): Fin
   const others = users.filter(each => !named.includes(each))
   if (others.length === 0) return findings
   const who = counted(others.length, named.length === 0 ? 'user' : 'more user')
-  const what = `the access of ${who} ${others.length === 1 ? '' : 'is ending, and the first '}${timeText(others[0]!)}`
+  const what = `the access of ${who} ${others.length === 1 ? '' : 'is expiring, and the earliest '}${timeText(others[0]!)}`
   return [...findings, ...found('user_expires', what, { user: undefined })]
 }

@@ -32,7 +32,7 @@ function exposedFindings({ owners }: RingShown, hosts: readonly HostShown[]): Fi
       own => own.length >= 3 && own.filter(name => zoneOf.get(name) !== zone).length < quorumOf(own.length)
     )
     if (held.length === 0) return []
-    const detail = `${held.length} of ${counted(owners.length, 'partition')} lose their quorum if zone ${zone} fails`
+    const detail = `${held.length} of ${counted(owners.length, 'partition')} will lose their quorum if zone ${zone} fails`
     return found('zone_quorum', detail, { zones: zones.length })
   })
 }

@@ -22,7 +22,7 @@ export function pauseText(pause: GroupPause): string {
   const share = unreachable.length === owners.length ? '' : `${unreachable.length} of `
   const hosts = owners.length === 1 ? 'the host' : `${share}the ${owners.length} hosts`
   const store = future
-    ? 'will store their positions after the change of the ring'
+    ? 'will store their positions after the ring change'
     : `${owners.length === 1 ? 'stores' : 'store'} their positions`
   return `${pauseHeadline(pause)}: ${host} cannot reach ${listed(unreachable, unreachable.length)}, ${hosts} that ${store}`
 }
@@ -37,5 +37,5 @@ export function pauseRemedy(
   const all = listed(names, names.length)
   const which = missing >= names.length ? all : missing === 1 ? names.join(' or ') : `${missing} of ${all}`
   const first = names.length === 0 ? 'wait until the lost hosts have been replaced' : `start ${which}, or repair the network`
-  return `${first}: consumers then continue by themselves. For a host that is gone for good, see docs/recovery.md`
+  return `${first}: consumers then resume automatically. If a host is permanently lost, see docs/recovery.md`
 }

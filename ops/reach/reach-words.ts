@@ -32,9 +32,9 @@ const kinds: readonly Kind[] = [
     isBroken: ({ probes }) => probes.state !== 'directly',
     isWorking: ({ probes }) => probes.state === 'directly',
     since: ({ probes }) => probes.since,
-    each: other => `does not reach ${other} directly`,
-    mutual: 'do not reach each other directly',
-    back: (from, to) => `${to} reaches ${from}`
+    each: other => `cannot reach ${other} directly`,
+    mutual: 'cannot reach each other directly',
+    back: (from, to) => `${to} can reach ${from}`
   },
   {
     code: 'links_blocked',
@@ -44,7 +44,7 @@ const kinds: readonly Kind[] = [
     since: ({ links }) => links?.since ?? null,
     each: other => `cannot connect to the threads of ${other}`,
     mutual: 'cannot connect to each other’s threads',
-    back: (from, to) => `${to} has no such trouble with ${from}`
+    back: (from, to) => `${to} does not have this problem with ${from}`
   }
 ]
 

@@ -109,7 +109,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await large.setViewportSize({ width: 390, height: 844 })
     await large.getByRole('button', { name: 'Show 88 more hosts' }).click()
     t.equal(await large.getByRole('region', { name: 'Hosts' }).getByRole('row').count(), 101)
-    await large.getByText('store-eu-west-1c-017 does not reach store-eu-west-1a-030').waitFor()
+    await large.getByText('store-eu-west-1c-017 cannot reach store-eu-west-1a-030').waitFor()
     for (const [name, text] of [
       ['Load', 'Show 32 more clients'],
       ['Data', 'Show 375 more buckets'],

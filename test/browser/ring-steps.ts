@@ -170,7 +170,7 @@ export const ringSteps: Steps = {
         await visit(each, 'Overview')
         await ringIn(each).getByText(progress).waitFor()
       }
-      await page.getByText('on 4 hosts, with logs').waitFor()
+      await page.getByText('on 4 hosts, including logs').waitFor()
       t.ok((await api('POST', 'plan/throttle', { bytes_per_second: 0 })).ok)
       await page.getByRole('row', { name: /^host-4 up / }).waitFor()
       await ringIn(page).getByRole('progressbar').waitFor({ state: 'detached' })

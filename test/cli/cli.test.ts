@@ -368,7 +368,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
     /carillon: needs attention, but every key can be read and written\nhosts +1 of 2 up\n[^]*HOST +STATE[^]*\na +up[^]*\nb +down/
   )
   t.match(status.out, /\nrepair +1 task running, 2 restarted after a failure; resumes\s+with\s+b\s+once\s+it\s+answers\n/)
-  t.match(status.out, /\nbackground +a: backup 25 % of a thread; held back by requests\n/)
+  t.match(status.out, /\nbackground +a: backup 25 % of a thread; throttled by requests\n/)
   t.notMatch(status.out, /\u001b/, 'no colours if the output is not a screen')
   const json = new TestTerminal(cluster)
   await run(json, 'status', '--json')

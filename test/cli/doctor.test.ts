@@ -101,7 +101,7 @@ t.test('doctor: busy clients pass a host by → a warning with the shares, unles
       .map(({ severity, detail }) => `${severity}: ${detail}`)
   const rates = [600, 800, 500, 100]
   t.same(uneven(entering(rates)), [
-    'warning: 95 % of plain NATS and HTTP requests enter at 3 of 4 hosts: in the last 5 minutes, most went to b (40 %), a (30 %), c (25 %), and few to d (5 %)'
+    'warning: 95 % of plain NATS and HTTP requests arrive at 3 of 4 hosts: in the last 5 minutes, most went to b (40 %), a (30 %), c (25 %), and few to d (5 %)'
   ])
   t.equal(uneven(entering([900, 900, 900, 0], { d: { partitions: 2 } })).length, 1, 'a newcomer that owns little gets nothing')
   const quiet = {
@@ -260,7 +260,7 @@ t.test(
 t.test('doctor: a disk fills → it says how long it has observed, and advises more hosts only if the data grows', async t => {
   for (const [own, remedy] of [
     [9, /add hosts/],
-    [1, /^other files grow/]
+    [1, /^other files are growing/]
   ] as const) {
     const growth = { observed_seconds: 660, used_bytes_per_second: 10, data_bytes_per_second: own }
     const cluster = clusterWith({
@@ -288,9 +288,9 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
     t.match(remedy, /^start it again.*--replaces b/)
     t.match(remedy, /carillon remove b --accept-loss/)
   }
-  t.match(remedyOf({ b: down, c: down }, 2), /which loses the writes .*: carillon remove b --accept-loss$/)
+  t.match(remedyOf({ b: down, c: down }, 2), /which loses any writes .*: carillon remove b --accept-loss$/)
   t.match(remedyOf({ b: { ...down, successor: 'c' } }, 3), /^this is the former identity of c/)
-  t.match(remedyOf({ b: { state: 'suspect' } }, 3), /^it may only be slow/)
+  t.match(remedyOf({ b: { state: 'suspect' } }, 3), /^it may just be slow/)
 })
 
 t.test(
@@ -374,7 +374,7 @@ t.test(
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'doctor'), 1)
     t.match(terminal.out, /^problem {2}b is down\n {9}→ start it again/)
-    t.match(terminal.out, /^warning {2}this release of the hosts/m)
+    t.match(terminal.out, /^warning {2}the hosts run a release that does not report/m)
     t.ok(terminal.out.split('\n').every(line => line.length <= 80 || /^ +carillon /.test(line)))
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
     const json = new TestTerminal(cluster)
@@ -440,7 +440,7 @@ t.test('doctor: a join is blocked → the remedy advises a successor, or names t
     const health = { healthy: false, reasons: [reasonOf('join_blocked', 'd', {}), ...reasons] }
     return findingIn({ ...facts, about: { ...facts.about, health } }, 'join_blocked')!.remedy
   }
-  t.match(remedyWith(), /^start b again.* --replaces b goes before this join$/)
+  t.match(remedyWith(), /^start b again.* --replaces b takes priority over this join$/)
   t.match(remedyWith(reasonOf('host_replacing', 'e', { replaces: 'b', progress: 'is replacing b' })), /once e has replaced b$/)
 })
 
@@ -502,7 +502,7 @@ t.test('doctor: hosts need different steps, and an effect has a command → no r
         { text: /^for b: / },
         { commands: [/host .* --replaces b$/] },
         { commands: [/remove b/] },
-        { text: /^for d: it may only be slow/ }
+        { text: /^for d: it may just be slow/ }
       ],
       effects: [/one more host fails$/, /carillon\sbucket\sset\sorders\sw=0$/]
     }
@@ -549,7 +549,7 @@ t.test('doctor: healing is hours or days away → the time in two units, and a p
     const healing = { state: 'postponed', host: 'b', seconds_left: left, seconds_postponed: left, detail: 'b goes' } as const
     const { ways } = findingIn({ ...facts, about: { ...facts.about, healing } }, 'host_away')!
     fits(t, ways![1], { text, commands: [`carillon postpone ${time}`] })
-    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*takes over by itself/)
+    t.match(ways![2]!.text, /docs\/recovery\.md#replace-a-host.*takes over automatically/)
   }
 })
 

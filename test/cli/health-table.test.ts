@@ -272,7 +272,7 @@ t.test('each finding of the table → status, the doctor and the console give it
 t.test('a host of 0.6.0 calls the cluster healthy while disks refuse writes → neither status nor the console does', async t => {
   const full = disk({ used_bytes: 96 * gb, refuses_writes: true })
   const trouble = { machines: [full, full] }
-  t.match(await printed(trouble, 'status'), /^carillon: needs attention\n[^]*\nproblem +a and b have no room.*2 of 4/)
+  t.match(await printed(trouble, 'status'), /^carillon: needs attention\n[^]*\nproblem +a and b have no disk space.*2 of 4/)
   t.notMatch(consoleOf(trouble).sentence, assurance)
 })
 
@@ -324,7 +324,7 @@ async function viewsOf(trouble: Trouble): Promise<string[]> {
 t.test('a host is down, and a disk fills → each view names the host, the time and the same commands', async t => {
   const trouble = { ...outage, machines: [disk({ full_in_seconds: 3 * 3_600 })] }
   for (const text of await viewsOf(trouble)) {
-    t.match(text, 'will be full in 3 hours: nothing expired or deleted is erased while b is down')
+    t.match(text, 'will be full in 3 hours: expired and deleted values are not erased while b is down')
     t.match(text, 'carillon host --name b-2 --zone zone1 --join a:7620 --replaces b')
     t.match(text, 'carillon remove b --wait')
     t.notMatch(text, /add hosts|delete keys/)
@@ -360,8 +360,8 @@ t.test('the files fill a disk, but are half empty → a warning that says so', a
 
 t.test('all disks are full, but their tables have room → no view says that partitions refuse writes', async t => {
   const trouble = { reasons: roomReasons(names, [names], [], [], names) }
-  for (const text of await viewsOf(trouble)) t.match(text, 'have room only inside the table, so some writes may be refused')
-  t.match(await printed(trouble, 'doctor'), /→ give the commit log room/)
+  for (const text of await viewsOf(trouble)) t.match(text, 'have free space only inside the table, so some writes may be refused')
+  t.match(await printed(trouble, 'doctor'), /→ make space for the commit log/)
 })
 
 t.test('a newcomer waits → status and the console count the hosts alike', async t => {
@@ -394,7 +394,7 @@ t.test('one host joins, and one leaves → neither status nor the console counts
 })
 
 t.test('a host is down, and nothing else is wrong → status points to the remedy', async t => {
-  t.match(await printed(outage, 'status'), /b is down\n +carillon doctor has the remedies/)
+  t.match(await printed(outage, 'status'), /b is down\n +run carillon doctor to see the suggested fixes/)
 })
 
 t.test('two hosts are down → the console has the commands of the doctor', async t => {

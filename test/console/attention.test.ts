@@ -174,7 +174,7 @@ t.test('hosts stopped cleanly → they are described so, and only the others may
   fits(t, healthOf(clusterOf(['up', 'down'], [stopped]), []), {
     sentence: 'host-2 is down after a planned stop, but every key can still be read and written.',
     concerns: [
-      { cause: 'It told the other hosts that it was stopping.', next: /^Start it again once its process has ended\. Only if/ }
+      { cause: 'It told the other hosts that it was stopping.', next: /^Start it again once its process has exited\. Only if/ }
     ]
   })
   fits(t, healthOf(clusterOf(['up', 'down', 'down'], [stopped, downReason('host-3')]), []).concerns, [

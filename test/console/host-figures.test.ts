@@ -59,10 +59,10 @@ t.test('disks → whether they last the night, and which host needs space', asyn
     [
       [{ host: 'a', fullHours: 5 }, { host: 'b' }],
       /^The disk of a will not last the night: .* full in 5 h\. Its own files grow most\.$/,
-      ['a: at the pace of the last 59 minutes the disk will be full in 5 hours']
+      ['a: at the growth rate of the last 59 minutes, the disk will be full in 5 hours']
     ],
     [[{ host: 'a', fullHours: 200 }], /^The disks will last the night: .* the first is full in 8 days\./, []],
-    [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['a: the disk is 97 % full, 30 B are free']],
+    [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['a: the disk is 97 % full, with 30 B free']],
     [[], /^No host has reported its disk usage/, []]
   ]
   for (const [given, sentence, titles] of cases) {
@@ -127,7 +127,7 @@ t.test('forecast: a host of an earlier release → nothing is claimed about its 
   const { disk_growth: _, figures, ...rest } = historyOf({ host: 'a', fullHours: 5 })
   const { data_bytes: __, ...known } = figures
   const earlier = { ...rest, figures: known } as HostHistoryShown
-  fits(t, diskConcerns([earlier]), [{ title: /^a: at its recent pace/ }])
+  fits(t, diskConcerns([earlier]), [{ title: /^a: at its recent growth rate/ }])
   t.equal(jointValue([earlier])(measures.data.read), null)
 })
 

@@ -53,7 +53,7 @@ t.test(
     t.equal(reachSentence({ ...reach, pairs: [] }), '2 hosts do not answer. The others reach each other.')
     t.equal(reachSentence({ hosts: ['a'], silent: [], unreached: ['b'], pairs: [] }), '1 host does not answer.')
     fits(t, reachConcerns(reach), [
-      { title: 'a does not reach b directly; b reaches a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
+      { title: 'a cannot reach b directly; b can reach a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
       { title: /^b cannot connect to the threads of c/, next: /^Open the ports/ }
     ])
     const many = Array.from({ length: 10 }, (_, at) => ({ ...cut, from: `x${at}`, to: `y${at}` }))

@@ -61,9 +61,9 @@ t.test('findings: hosts refuse requests for overload → the heaviest client is 
   store.inspect(() => ({ busiest, machine, describe() {}, history: (_samples, _isLive, take) => take(history) }))
   const findingFor = async (role: Role) => overloadFindings(await store.admin.checkup({ ...fullAccess, role }))[0]!
   const { hosts, detail, remedy } = await findingFor('operator')
-  const what = 'refused 1500 requests for overload in the last minute: the heaviest client'
+  const what = 'refused 1500 requests in the last minute because of overload: the busiest client'
   t.strictSame([hosts, detail], [['a', 'b', 'c'], `${what}, "orders" at 10.0.0.1, caused 75 % of the load`])
-  t.match(remedy, 'fewer requests in flight')
+  t.match(remedy, 'reduce the concurrency of the busiest client')
   t.equal((await findingFor('writer')).detail, `${what} caused 75 % of the load`)
 })
 

@@ -65,7 +65,7 @@ t.test(
     t.same(await details(fullAccess), ['the access of the user intern expires in 4 hours', till])
     t.same(await details({ ...fullAccess, role: 'writer', user: 'till' }), [till, 'the access of 1 more user expires in 4 hours'])
     t.same(await details({ ...fullAccess, role: 'operator', user: 'boss' }), [
-      'the access of 2 users is ending, and the first expires in 4 hours'
+      'the access of 2 users is expiring, and the earliest expires in 4 hours'
     ])
     const firstAfter = (hours: number) => userExpiries(store.users, Date.now() + hours * 3_600_000)[0]?.name
     t.same([firstAfter(28), firstAfter(30)], ['intern', 'till'], 'an expiry is reported for one more day')

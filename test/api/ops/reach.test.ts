@@ -27,8 +27,8 @@ t.test(
     t.same(
       reachTroubles(shown).map(({ code, hosts, text }) => [code, ...hosts, text].join(' ')),
       [
-        'unreachable a does not reach b directly; b reaches a',
-        'links_blocked c cannot connect to the threads of b; b has no such trouble with c'
+        'unreachable a cannot reach b directly; b can reach a',
+        'links_blocked c cannot connect to the threads of b; b does not have this problem with c'
       ]
     )
     const ofB = (await ask('GET', '/api/v1/reach?host=b')).json()
@@ -51,14 +51,14 @@ const cut = (from: string, to: string): ReachShown => ({
 t.test('reach in words: both directions → one sentence; a host with trouble with 40 others → one, which counts them', async t => {
   const hosts = ['a', 'bb', 'c']
   fits(t, reachTroubles({ hosts, pairs: [cut('a', 'bb'), cut('bb', 'a')] }), [
-    { hosts: ['a', 'bb'], text: 'do not reach each other directly', since: '2026-01-01T00:00:01Z' }
+    { hosts: ['a', 'bb'], text: 'cannot reach each other directly', since: '2026-01-01T00:00:01Z' }
   ])
   const others = Array.from({ length: 40 }, (_, at) => `h${at}`)
   const star = others.flatMap(name => [cut(name, 'a'), cut('a', name)])
   const troubles = reachTroubles({ hosts: [...hosts, ...others], pairs: [...star, cut('bb', 'c')] })
   fits(t, troubles, [
-    { hosts: ['a'], text: 'does not reach h0, h1, h2 and 37 others directly' },
-    { hosts: ['bb'], text: 'does not reach c directly; c reaches bb' }
+    { hosts: ['a'], text: 'cannot reach h0, h1, h2 and 37 others directly' },
+    { hosts: ['bb'], text: 'cannot reach c directly; c can reach bb' }
   ])
   t.equal(troubles.length, 2)
 })

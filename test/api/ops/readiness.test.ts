@@ -67,13 +67,7 @@ t.test('readiness: founded by three hosts, alone so far → not ready until the 
   fits(t, readinessOf(alone, 'a', noFaults), {
     ready: false,
     serves: true,
-    missing: [
-      /^1 of the 3 hosts that found this cluster has joined/,
-      /^partition 0/,
-      /^partition 1/,
-      /^partition 2/,
-      'and 13 more partitions'
-    ]
+    missing: [/^1 of the 3 founding hosts has joined/, /^partition 0/, /^partition 1/, /^partition 2/, 'and 13 more partitions']
   })
   const two = { ...ringOfHosts(['a', 'b']), replicas: 3, foundingHosts: 3 }
   t.equal(readinessOf(two, 'a', noFaults).ready, true, 'two of three are a quorum')

@@ -124,7 +124,7 @@ for (const [name, takeWayOut] of Object.entries(waysOut)) {
       for (const { text } of warnings) {
         t.match(
           text.replaceAll(/\s+/g, ' '),
-          /will be full in \d+ \w+: nothing expired or deleted is erased while host-3 is down/
+          /will be full in \d+ \w+: expired and deleted values are not erased while host-3 is down/
         )
         t.match(text, /^ +carillon remove host-3 --accept-loss --wait$/m)
       }
@@ -133,7 +133,7 @@ for (const [name, takeWayOut] of Object.entries(waysOut)) {
       await until('writes are refused', () => load.refusals.length > 100, 400_000)
       load.pauseMs = pauseMs
       const { text: printed } = await run('doctor')
-      t.match(printed, /no room for new values/)
+      t.match(printed, /no disk space for new values/)
       t.match(load.refusals.at(-1), /while host-3 is down: start it, or run carillon doctor/)
       for (const text of [printed, load.refusals.at(-1)!]) t.notMatch(text.replaceAll(/\s+/g, ' '), /add hosts|delete keys/i)
 

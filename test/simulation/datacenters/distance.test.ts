@@ -66,7 +66,7 @@ t.test('a write is owed for 30 s → status, the findings and the console show t
   rig.wait(20_000)
   t.same(await rig.reasons(), ['no_quorum', 'host_away'])
   rig.wait(15_000)
-  const lag = /datacenter dc2 is \d+ seconds behind dc1, and lacks the latest write of 1 key/
+  const lag = /datacenter dc2 is \d+ seconds behind dc1, and is missing the latest write of 1 key/
   fits(t, (await rig.carillon('status')).out.replaceAll(/\s+/g, ' '), lag)
   const { findings } = await rig.admin('h1', 'findings', {})
   fits(t, findings.find(({ code }) => code === 'datacenter_behind')!.detail, lag)

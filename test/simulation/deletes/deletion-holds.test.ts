@@ -88,7 +88,10 @@ t.test('holds: a restore of one bucket stays open → other buckets expire, and 
   t.strictSame(rig.stored('orders'), [keyCount, 0], 'the backup may hold a renewal')
   t.strictSame(await rig.causes('bucket'), ['expiry restore orders', 'purge restore orders'])
   const purge = (await rig.holds()).find(({ work }) => work === 'purge')!
-  t.equal(holdText(purge), 'tombstones have waited for 3 minutes in 4 partitions, because a restore of the bucket orders is open')
+  t.equal(
+    holdText(purge),
+    'tombstones have been waiting to be erased for 3 minutes in 4 partitions, because a restore of the bucket orders is open'
+  )
   t.match(holdAdvice(purge).remedy, 'carillon restore --close')
   t.equal(sumOf(rig.cluster, 'tombstones_waiting'), 2 * keyCount)
   t.ok(sumOf(rig.cluster, 'deletions_held_seconds') > 300)

@@ -108,7 +108,7 @@ t.test('paused groups: a host leaves, and 2 of the future owners are down → th
   const down = [stayer, future.find(each => !owners.includes(each))!].sort()
   for (const each of down) cluster.kill(each, true)
   site.wait(noticedMs)
-  fits(t, await pausesAt(host), [{ future: true, unreachable: down, detail: /will store their positions after the change/ }])
+  fits(t, await pausesAt(host), [{ future: true, unreachable: down, detail: /will store their positions after the ring change/ }])
   fits(t, await site.admin(host, 'groups', {}), { groups: [{ group: 'g' }], paused: /^consumer groups are paused/ })
   await rejectsWith(t, site.admin(host, 'group-remove', name), { message: /^consumer groups are paused/ })
 })

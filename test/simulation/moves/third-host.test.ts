@@ -28,7 +28,7 @@ t.test('healToTwo: files keep the returned host out → no plan is advised; its 
   rig.site.wait(15_000)
   const about = await rig.site.admin('h1', 'cluster', {})
   fits(t, about.health.reasons, [{ code: 'healed_to_two' }, { code: 'join_lacks_room' }])
-  fits(t, reasonFindings(about.health.reasons[0]!, about)[0]!.ways, [{ text: /holds the join of h3/ }, { text: /a third host/ }])
+  fits(t, reasonFindings(about.health.reasons[0]!, about)[0]!.ways, [{ text: /keeps h3 from joining/ }, { text: /a third host/ }])
   disk.setAsideBytes = disk.otherBytes
   t.ok(rig.cluster.simulation.runUntil(() => rig.shareOf('h3') > 0.2, 30_000, 100))
   disk.setAsideBytes = disk.otherBytes = 0
