@@ -120,7 +120,7 @@ export function App() {
             ) : (
               rights !== undefined && (
                 <Empty title={`This page is for ${page.isForAdmins === true ? 'admins' : 'operators'}.`}>
-                  Ask an admin for that role.
+                  Ask an admin to give you that role.
                 </Empty>
               )
             )}
@@ -213,9 +213,9 @@ function TokenForm({ access }: { readonly access: Access }) {
   return (
     <form class="panel narrow" onSubmit={submit}>
       <h1>Token</h1>
-      <p>This cluster answers only to its token, or to that of a user. The browser keeps it until this tab is closed.</p>
+      <p>Enter the cluster’s token or a user’s token. The browser keeps it until you close this tab.</p>
       <p class="muted">
-        For an embedded store, open the whole link that <code>carillon console</code> printed.
+        For an embedded store, open the complete link that <code>carillon console</code> printed.
       </p>
       {access === 'refused' && (
         <p class="failure" role="alert">

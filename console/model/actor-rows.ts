@@ -98,8 +98,8 @@ export function fullnessOf({ length, limit }: ActorDescription['mailbox']): numb
 }
 
 const strategies: Readonly<Record<string, string>> = {
-  'one-for-one': 'only the child that fails',
-  'rest-for-one': 'the child that fails and those after it',
+  'one-for-one': 'only the child that failed',
+  'rest-for-one': 'the child that failed and those started after it',
   'one-for-all': 'all children if one fails'
 }
 
@@ -113,6 +113,6 @@ export function detailsOf({ name, mailbox, summary = {} }: ActorDescription): st
       ? `${name.replaceAll('_', ' ')} ${value}`
       : []
   )
-  const mail = mailbox.limit > 0 ? [`${mailbox.length} of ${counted(mailbox.limit, 'message')} wait`] : []
+  const mail = mailbox.limit > 0 ? [`${mailbox.length} of ${counted(mailbox.limit, 'message')} waiting`] : []
   return oneLine([name, ...mail, ...parts].join(', '), 240)
 }

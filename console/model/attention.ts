@@ -162,7 +162,7 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
     ['jobs', ['#/jobs', 'Show the jobs']],
     ['group', ['#/groups', 'Show the groups']],
     ['groups', ['#/groups', 'Show the groups']],
-    ['disk', [`#/host?name=${host}`, 'Show how it fills']],
+    ['disk', [`#/host?name=${host}`, 'Show its disk usage']],
     ['limited', ['#/log?level=warn', 'Show the log']],
     ['user_expires', ['#/users', 'Show the users']],
     ['healing', ['#/moves', 'Show healing']],
@@ -281,23 +281,23 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   const isMany = names.length > namedMax
   const stopped = names.filter(name => hasStopped(name, cluster))
   const silent = names.filter(name => !stopped.includes(name))
-  const fate = silent.length === 1 ? 'its process has ended or hangs' : 'their processes have ended or hang'
+  const fate = silent.length === 1 ? 'its process has exited or is hanging' : 'their processes have exited or are hanging'
   const who = isMany || stopped.length > 0 ? listed(silent, namesShown) : 'them'
   const causes = [
     ...(stopped.length === 0 ? [] : [`${listed(stopped, namesShown)} had announced a stop.`]),
-    ...(silent.length === 0 ? [] : [`There is no answer from ${who}: ${fate}, or the network is cut.`])
+    ...(silent.length === 0 ? [] : [`There is no answer from ${who}: ${fate}, or the network has failed.`])
   ]
   const about = {
     level: levels[reasonRows.host_away.severity],
     code: 'host_away',
     hosts: names,
-    title: `${isMany ? `${names.length} hosts` : listed(names)} ${isZone ? `of zone ${zone} ` : ''}${down === hosts.length ? 'are down' : 'do not answer'}`,
+    title: `${isMany ? `${names.length} hosts` : listed(names)} ${isZone ? `of zone ${zone} ` : ''}${down === hosts.length ? 'are down' : 'are not answering'}`,
     since: times[0],
     cause: causes.join(' '),
     parts
   }
   if (down === 0 && stopped.length === 0)
-    return { ...about, next: 'Wait a few seconds: they will be up again, or considered down.' }
+    return { ...about, next: 'Wait a few seconds: they will either answer again or be marked as down.' }
   const search = way(`look for what they have in common${isZone ? ', since all of them are in one zone' : ''}`)
   return {
     ...about,
@@ -378,7 +378,7 @@ function healingConcerns({ healing }: ClusterShown): Concern[] {
       title: healingTitles[healing.state],
       since: undefined,
       cause: healingWords(healing),
-      next: 'Nothing to do, unless you want it at another time.',
+      next: 'Nothing to do, unless you want healing to happen at a different time.',
       link: ['#/moves', 'Show healing']
     }
   ]
@@ -394,7 +394,7 @@ function planConcerns({ plan }: ClusterShown): Concern[] {
       title: `A plan of ${counted(plan.changes.length, 'change')} is ${isStaged ? 'staged' : 'paused'}`,
       since: undefined,
       cause: isStaged ? 'Nothing has moved yet.' : 'No data moves until it is resumed.',
-      next: isStaged ? 'See whether the disks have room for it, and then commit or abort it.' : 'Resume or abort it.',
+      next: isStaged ? 'Check that the disks have enough free space for it, then commit or abort it.' : 'Resume or abort it.',
       link: ['#/moves', 'Show the plan']
     }
   ]

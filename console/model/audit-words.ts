@@ -7,7 +7,7 @@ export function auditSentence(entries: readonly AuditEntryShown[], nowMs: number
   const refused = entries.reduce((sum, { kind, count }) => (kind === 'refusal' ? sum + count : sum), 0)
   const latest =
     act === undefined
-      ? 'Operators changed nothing'
+      ? 'No operator has made a change'
       : `The latest change was ${oneLine(act.act, 100)} at ${timeText(Date.parse(act.at), nowMs)}`
   return `${latest}${refused === 0 ? '.' : `, and credentials were refused ${counted(refused, 'time')}.`}`
 }

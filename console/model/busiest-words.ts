@@ -19,6 +19,6 @@ export function clientsSentence(clients: readonly BusyClient[]): string {
   if (first === undefined)
     return clients.length === 0 ? 'No client sent a request in the last hour.' : 'No client sent a request in the last minute.'
   const name = oneLine(first.client, 64)
-  if (second === undefined && first.minute.share > 0.99) return `${name} is the only client of the last minute.`
-  return `${name} causes ${shareText(first.minute.share)} of the load of the last minute.`
+  if (second === undefined && first.minute.share > 0.99) return `${name} was the only client in the last minute.`
+  return `${name} caused ${shareText(first.minute.share)} of the load in the last minute.`
 }

@@ -63,7 +63,7 @@ function withHandoffs(crash: Crash, items: readonly WorkItem[]): Crash {
   const handoffs = items.filter(({ kind }) => kind === 'handoff')
   if (crash.thread !== 'system' || !['system', 'work-keeper'].includes(crash.name) || handoffs.length === 0) return crash
   const done = handoffs.filter(({ runs }) => runs > 0).length
-  const text = `Handoff to ${done} of ${counted(handoffs.length, 'host')} has run since.`
+  const text = `Handoff to ${done} of ${counted(handoffs.length, 'host')} has run since then.`
   return { ...crash, work: { title: 'the new work-keeper took over', text, isTaken: true } }
 }
 
@@ -75,7 +75,7 @@ function withLoss(crashes: Crash[], host: string, item: WorkItem): Crash[] {
   const crash = crashes.find(each => each.thread === 'system' && each.name === name)
   // The keeper has not noticed the latest crash yet.
   if (crash !== undefined && crash.atMs > loss.at_ms) return crashes
-  const titles = { restarted: 'it took its work up again', new: 'a new worker took over', none: 'work-keeper took its work back' }
+  const titles = { restarted: 'it resumed its work', new: 'a new worker took over', none: 'work-keeper reclaimed its work' }
   const progress = loss.completed ? 'completed' : waitWords({ host, item })
   const work = {
     title: titles[loss.successor ?? 'none'],
@@ -83,8 +83,8 @@ function withLoss(crashes: Crash[], host: string, item: WorkItem): Crash[] {
     isTaken: loss.successor !== null
   }
   const [event, reason] = {
-    crash: ['crashed', 'the log has the error'],
-    silence: ['fell silent', 'it did not renew its lease'],
+    crash: ['crashed', 'see the log for the error'],
+    silence: ['stopped responding', 'it did not renew its lease'],
     start: ['did not start', 'it could not be started']
   }[loss.cause] as [string, string]
   const own = { id: name, host, thread: 'system', name, atMs: loss.at_ms, event, reason, actor: undefined }

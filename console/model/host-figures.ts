@@ -72,31 +72,33 @@ function isForecast({ observedSeconds = 0, fullSeconds }: DiskUse): boolean {
   return fullSeconds !== undefined || observedSeconds >= forecastSecondsMin
 }
 
-/** `at the pace of the last 14 min` */
+/** `at the growth rate of the last 14 min` */
 function paceWords({ observedSeconds }: DiskUse): string {
-  if (observedSeconds === undefined) return 'at its recent pace'
-  return `at the pace of the last ${observedSeconds > 3_540 ? 'hour' : durationText(observedSeconds * 1_000)}`
+  if (observedSeconds === undefined) return 'at its recent growth rate'
+  return `at the growth rate of the last ${observedSeconds > 3_540 ? 'hour' : durationText(observedSeconds * 1_000)}`
 }
 
 /** Whose files fill the disk, as a sentence after a space; '' if that is not known. */
 function growerWords({ growth }: DiskUse): string {
   if (growth === undefined) return ''
-  return growth.own >= growth.others ? ' Its own files grow most.' : ' Other files grow most, not those of this host.'
+  return growth.own >= growth.others
+    ? ' Most of the growth comes from the host’s own files.'
+    : ' Most of the growth comes from files that do not belong to this host.'
 }
 
 /** When a disk will be full, and how long it has been observed. */
 export function forecastWords(disk: DiskUse): string {
   const { fullSeconds, observedSeconds } = disk
   if (fullSeconds !== undefined) return `Full in ${durationText(fullSeconds * 1_000)}, ${paceWords(disk)}.${growerWords(disk)}`
-  if (isForecast(disk)) return `Not filling, ${paceWords(disk)}.`
+  if (isForecast(disk)) return `Not filling up, ${paceWords(disk)}.`
   if (observedSeconds === undefined) return 'No forecast.'
-  return `No forecast yet: observed for ${durationText(observedSeconds * 1_000)} of the 10 min needed.`
+  return `No forecast yet: it needs 10 min of data, and has ${durationText(observedSeconds * 1_000)} so far.`
 }
 
-/** A growth in bytes per second: `+1.2 MB an hour`. */
+/** A growth in bytes per second: `+1.2 MB per hour`. */
 export function growthText(perSecond: number): string {
   const perHour = Math.round(3_600 * perSecond)
-  return perHour === 0 ? 'steady' : `${perHour < 0 ? '−' : '+'}${bytesText(Math.abs(perHour))} an hour`
+  return perHour === 0 ? 'steady' : `${perHour < 0 ? '−' : '+'}${bytesText(Math.abs(perHour))} per hour`
 }
 
 export function diskLevel({ findings: [worst] }: DiskUse): Level {
@@ -120,8 +122,10 @@ export function limitConcerns(histories: readonly HostHistoryShown[]): Concern[]
     const perSecond = latest(history, 'limited_per_second') ?? 0
     if (perSecond === 0) return []
     const rate = perSecond < 1 ? 'less than one request' : counted(Math.round(perSecond), 'request')
-    const why = `${rate} a second ${perSecond < 1.5 ? 'is' : 'are'} refused, because a client or a bucket exceeds its limits`
-    return found('limited', { what: 'refuses requests over a limit', why, hosts: [history.host] }).map(findingConcern)
+    const why = `${rate} per second ${perSecond < 1.5 ? 'is' : 'are'} refused, because a client or a bucket exceeds its limits`
+    return found('limited', { what: 'requests that exceed a limit are being refused', why, hosts: [history.host] }).map(
+      findingConcern
+    )
   })
 }
 
@@ -132,16 +136,16 @@ export function diskSentence(histories: readonly HostHistoryShown[]): string {
   if (fullest === undefined) return 'No host has reported its disk usage yet.'
   const first = disks.toSorted((a, b) => (a.fullSeconds ?? Infinity) - (b.fullSeconds ?? Infinity))[0] ?? fullest
   if (first.fullSeconds !== undefined && first.fullSeconds < nightSeconds)
-    return `The disk of ${oneLine(first.host, 64)} will not last the night: ${paceWords(first)}, it is full in ${durationText(first.fullSeconds * 1_000)}.${growerWords(first)}`
-  const state = `The fullest disk, of ${oneLine(fullest.host, 64)}, is ${Math.floor(100 * fullest.share)} % full.`
+    return `The disk of ${oneLine(first.host, 64)} is about to fill up: ${paceWords(first)}, it will be full in ${durationText(first.fullSeconds * 1_000)}.${growerWords(first)}`
+  const state = `The fullest disk, on ${oneLine(fullest.host, 64)}, is ${Math.floor(100 * fullest.share)} % full.`
   // A promise for all disks is only as good as the shortest observation.
   const newest = disks.toSorted((a, b) => (a.observedSeconds ?? 0) - (b.observedSeconds ?? 0))[0] ?? fullest
-  if (!disks.every(isForecast)) return `${state} How fast a disk fills is known after ten minutes.`
+  if (!disks.every(isForecast)) return `${state} A forecast is available after ten minutes.`
   const rest =
     first.fullSeconds === undefined
-      ? `${paceWords(newest)}, none fills noticeably`
-      : `${paceWords(first)}, the first is full in ${durationText(first.fullSeconds * 1_000)}`
-  return `The disks will last the night: ${rest}. ${state}`
+      ? `${paceWords(newest)}, none is filling up noticeably`
+      : `${paceWords(first)}, the first one will be full in ${durationText(first.fullSeconds * 1_000)}`
+  return `No disk will be full within ${nightSeconds / 3_600} hours: ${rest}. ${state}`
 }
 
 /** How to combine the hosts' values for one interval. */
@@ -202,7 +206,7 @@ export const measures = {
   cores: measure('CPU cores', coresText, 0.5, { 'in use': figure('cpu_cores') }),
   memory: measure('Memory', bytesText, 2 ** 20, { resident: figure('memory_bytes') }),
   pauses: measure('Event loop delay', millisecondsText, 10, { longest: figure('event_loop_delay_ms') }, 'largest'),
-  data: measure('Files', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
+  data: measure('Files', bytesText, 2 ** 20, { 'host’s files': figure('data_bytes') }),
   disk: measure('Disk in use', percentText, 100, { 'all files': diskPercent }, 'largest'),
   hints: measure('Hints', countText, 10, { pending: figure('hints_pending') })
 }
@@ -220,15 +224,15 @@ export function loadSentence(histories: readonly HostHistoryShown[]): string {
   const now = jointValue(histories)
   const [requests, failed] = [now(measures.requests.read), now(figure('failed_per_second')) ?? 0]
   if (requests === null) return 'The first figures arrive within ten seconds.'
-  const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} serves` : `${histories.length} hosts serve`
+  const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} is serving` : `${histories.length} hosts are serving`
   const refused = now(figure('refused_per_second')) ?? 0
   const errors = [
-    ...(failed === 0 ? [] : [`${shortText(failed)} a second fail`]),
-    ...(refused === 0 ? [] : [`${shortText(refused)} a second are refused`])
+    ...(failed === 0 ? [] : [`${shortText(failed)} per second are failing`]),
+    ...(refused === 0 ? [] : [`${shortText(refused)} per second are refused`])
   ]
-  // Without requests, "none fails" would read as good news even in an outage.
+  // Without requests, "none are failing" would read as good news even in an outage.
   if (errors.length === 0 && requests === 0) return `${who} no requests.`
-  return `${who} ${shortText(requests)} requests a second, and ${listed(errors) || 'none fails'}.`
+  return `${who} ${shortText(requests)} requests per second, and ${listed(errors) || 'none are failing'}.`
 }
 
 /** The lines with the highest peaks, in their given order. */

@@ -27,14 +27,14 @@ export function changeWords({ change, host, replaces, weight }: Omit<ChangeStage
 
 export function healingWords(healing: HealingShown): string {
   const text = visible(healingText(healing, seconds => durationText(1_000 * seconds)))
-  return healing.host === null ? `No host needs it, and ${text}.` : `${text}.`
+  return healing.host === null ? `No host needs healing, and ${text}.` : `${text}.`
 }
 
 /** Says how many host failures the quorums can survive while a plan runs. */
 export function marginWords(margin: number): string {
-  if (margin < 0) return 'For a time, some keys cannot be read or written.'
-  if (margin === 0) return 'Every key stays available, but not if another host fails meanwhile.'
-  return `Every key stays available, even if ${margin === 1 ? 'another host fails' : `${margin} other hosts fail`} meanwhile.`
+  if (margin < 0) return 'Some keys will be temporarily unavailable for reads and writes.'
+  if (margin === 0) return 'Every key stays available, unless another host fails in the meantime.'
+  return `Every key stays available, even if ${margin === 1 ? 'another host fails' : `${margin} other hosts fail`} in the meantime.`
 }
 
 /** When a new host would join a datacenter. A change of the ring needs all of its owners. */
@@ -45,7 +45,7 @@ export function joinWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>,
     return `A new host cannot join until ${oneLine(listed(away))} ${away.length === 1 ? 'is' : 'are'} back, replaced or removed.`
   const isMoving = local.some(({ state, waiting }) => state === 'leaving' || (state === 'joining' && !waiting))
   if (isMoving || (plan !== null && plan.state !== 'staged')) return 'A new host may have to wait for the change in progress.'
-  return 'A new host joins as soon as it starts, if the data fits on the disks and the cluster does not make newcomers wait.'
+  return 'A new host joins as soon as it starts, if the data fits on the disks and the cluster is not configured to make new hosts wait.'
 }
 
 /** What keeps the change of the ring from ending, or newcomers from beginning theirs, as sentences. */

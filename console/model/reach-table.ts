@@ -23,7 +23,7 @@ export function reachCells({ hosts, unreached, pairs }: ReachOfHosts): (from: st
 
 export function cellOf({ probes, links, route }: ReachShown): ReachCell {
   if (probes.state === 'not') return ['bad', 'no']
-  if (probes.state === 'through_others') return ['bad', 'by others']
+  if (probes.state === 'through_others') return ['bad', 'indirectly']
   return links?.state === 'failing' || route?.state === 'missing' ? ['warn', 'detour'] : works
 }
 
@@ -32,9 +32,9 @@ export function reachSentence({ hosts, silent, unreached, pairs }: ReachOfHosts)
   const broken = new Set(pairs.map(({ from, to }) => [from, to].sort().join('\n'))).size
   if (broken > 0) return `${counted(broken, 'pair')} of hosts ${broken === 1 ? 'has' : 'have'} a broken connection.`
   const away = unreached.length + silent.length
-  if (away === 0) return 'Every host reaches every other one.'
-  const others = hosts.length < 2 ? '' : ' The others reach each other.'
-  return `${counted(away, 'host')} ${away === 1 ? 'does' : 'do'} not answer.${others}`
+  if (away === 0) return 'All hosts can reach each other.'
+  const others = hosts.length < 2 ? '' : ' The others can reach each other.'
+  return `${counted(away, 'host')} ${away === 1 ? 'is' : 'are'} not answering.${others}`
 }
 
 /** With more broken connections than this, the "Needs attention" list shows only their count. */
@@ -47,7 +47,7 @@ export function reachConcerns(reach: ReachOfHosts | undefined): Concern[] {
   // The first is the most serious.
   const title = `${grouped(concerns.length)} connections between hosts are broken`
   const hosts = [...new Set(concerns.flatMap(concern => concern.hosts))]
-  return [{ ...concerns[0]!, hosts, title, since: undefined, next: 'See who reaches whom, below.', parts: concerns }]
+  return [{ ...concerns[0]!, hosts, title, since: undefined, next: 'See “Who reaches whom” below.', parts: concerns }]
 }
 
 export function troubleText({ hosts, text }: ReachTrouble): string {

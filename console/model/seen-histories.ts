@@ -42,11 +42,13 @@ export class SeenHistories {
     const ends = kept.map(({ host, times }) => `${oneLine(host, 64)} (until ${timeText(1_000 * times.at(-1)!, nowMs)})`)
     const missing = silent.filter(name => !kept.some(({ host }) => host === name)).map(name => oneLine(name, 64))
     return [
-      ...(ends.length === 0 ? [] : [`This page has kept the curves of ${listed(ends)}. Reloading it discards them.`]),
+      ...(ends.length === 0
+        ? []
+        : [`The charts still show data that this page loaded earlier from ${listed(ends)}. Reloading the page discards it.`]),
       ...(missing.length === 0
         ? []
         : [
-            `The curves of ${listed(missing)} are missing: only a host that answers can send its figures, and this page had read none before.`
+            `The charts have no data for ${listed(missing)}: a host can only send its history while it is answering, and this page had not loaded it earlier.`
           ])
     ]
   }

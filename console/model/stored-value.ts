@@ -137,7 +137,7 @@ export function partsOf(body: Uint8Array<ArrayBuffer>, nowMs: number): StoredVal
 }
 
 function cutOff(): Error {
-  return new Error('the answer with the concurrent values was cut off')
+  return new Error('the response with the concurrent values was truncated')
 }
 
 function indexOfBlankLine(body: Uint8Array, from: number): number {

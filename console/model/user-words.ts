@@ -6,10 +6,10 @@ import { counted } from './text.ts'
 type Grant = UserShown['grants'][number]
 
 export const roleRights: Readonly<Record<Role, string>> = Object.freeze({
-  reader: 'Sees the state of the cluster, and reads the keys of its grants.',
-  writer: 'Also writes the keys of its grants.',
-  operator: 'Also changes hosts, plans and buckets, and sees the log and all key names.',
-  admin: 'May do everything, with all keys and all users.'
+  reader: 'Can see the state of the cluster, and read the keys that its grants cover.',
+  writer: 'Can also write the keys that its grants cover.',
+  operator: 'Can also change hosts, plans and buckets, and see the log and all key names.',
+  admin: 'Can do everything, including using all keys and managing users.'
 })
 
 export function hasExpired({ expires }: UserShown, nowMs: number): boolean {
@@ -25,7 +25,7 @@ export function usersSentence(users: readonly UserShown[], nowMs: number): strin
   })
   const have = valid.length === 0 ? 'No user has' : `${listed(parts)} ${valid.length === 1 ? 'has' : 'have'}`
   const expired = users.length - valid.length
-  return `${have} access.${expired === 0 ? '' : ` That of ${counted(expired, 'user')} has expired.`}`
+  return `${have} access.${expired === 0 ? '' : ` Access has expired for ${counted(expired, 'user')}.`}`
 }
 
 /** @param text one grant a line: `BUCKET`, `BUCKET:PREFIX` or `*`. The host checks them */
@@ -44,5 +44,5 @@ export function grantWords({ bucket, prefix, read_only }: Grant): string {
 export function caveatsOf({ unconfirmed, warnings = [] }: Pick<UserChanged, 'unconfirmed' | 'warnings'>): readonly string[] {
   const sentences = warnings.map(text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`)
   if (unconfirmed.length === 0) return sentences
-  return [`${listed(unconfirmed)} did not confirm this. The change applies there only once it arrives.`, ...sentences]
+  return [`${listed(unconfirmed)} did not confirm this change. It takes effect there once it has been received.`, ...sentences]
 }

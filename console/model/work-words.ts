@@ -27,8 +27,8 @@ export function workWords({ kind, subject }: WorkRow['item']): string {
 /** How far a piece of work is, or why it does not run. */
 export function waitWords({ item: { state, ready, kind, subject, comparison, last_loss: loss } }: WorkRow): string {
   if (state === 'running') return comparison ? comparisonText(comparison) : 'running'
-  if (ready) return loss?.completed === false ? 'waits for its turn' : 'idle'
-  if (workKindNamed(kind)?.scope === 'settled host') return 'paused until all hosts are up and none moves'
+  if (ready) return loss?.completed === false ? 'queued' : 'idle'
+  if (workKindNamed(kind)?.scope === 'settled host') return 'paused until all hosts are up and none is joining or leaving'
   return `paused until ${oneLine(subject, 64)} is up`
 }
 
@@ -49,7 +49,7 @@ export function workSentence(work: WorkShown): string {
 export function backgroundSentence({ work, held_back: held }: Background): string {
   const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
   const kinds = notable(work).map(([kind, rate]) => `${oneLine(kind, 40)} ${Math.round(100 * rate)} %`)
-  if (kinds.length === 0) return 'No kind of background work takes 1 % of a thread now.'
+  if (kinds.length === 0) return 'No kind of background work is currently using 1 % of a thread or more.'
   const causes = notable(held).map(([cause]) => causeText(cause))
-  return `Share of a thread now: ${kinds.join(', ')}${causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`}.`
+  return `Current share of a thread: ${kinds.join(', ')}${causes.length === 0 ? '' : `; throttled by ${causes.join(' and ')}`}.`
 }

@@ -199,11 +199,11 @@ function OneHost({ shown, work }: { readonly shown: HostTree; readonly work: Wor
         {isDown && (
           <Empty title={`${oneLine(host, 64)} is down, so its actors cannot be shown.`}>
             {keepers.length > 0 &&
-              `The handoff workers of ${counted(keepers.length, 'other host')} deliver its hints once it is back. `}
+              `The handoff workers of ${counted(keepers.length, 'other host')} will deliver its hints once it is back. `}
             <a href={hashOf('')}>See what to do</a>
           </Empty>
         )}
-        <Failure text={failure === undefined ? undefined : `${host} does not show its actors: ${failure}.`} />
+        <Failure text={failure === undefined ? undefined : `Can’t read the actors of ${host}: ${failure}.`} />
         {tree !== undefined && <ActorTree host={host} actor={tree} rates={rates} />}
       </Card>
       {tree !== undefined && <ActorList host={host} tree={tree} rates={rates} />}
@@ -265,7 +265,7 @@ function ActorList({ host, tree, rates }: ListProps) {
   return (
     <Card title={`Actors of ${oneLine(host, 64)}`} actions={search}>
       {rows.length === 0 ? (
-        <Empty title="No actor has that name.">Try a part of it, such as vnode.</Empty>
+        <Empty title="No actor has that name.">Try part of a name, such as vnode.</Empty>
       ) : (
         <SortedTable columns={columns} rows={rows} keyOf={idOf} noun="actor" first={first.actors} />
       )}

@@ -177,7 +177,7 @@ function NoBuckets() {
   const lacksGrants = useRights()?.reads.length === 0
   return (
     <Empty title="There are no buckets yet.">
-      {lacksGrants ? 'Ask an admin for a grant.' : <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>}
+      {lacksGrants ? 'Ask an admin for a grant.' : <a href={hashOf('data', { bucket: 'default' })}>Store your first key</a>}
     </Empty>
   )
 }
@@ -222,8 +222,8 @@ export function Buckets({ known = [] }: { readonly known?: readonly ListedBucket
           first={25}
         />
       ) : text !== '' ? (
-        <Empty source={figures} title="No bucket has this in its name.">
-          Press Enter to open it anyway: a bucket begins with its first key.
+        <Empty source={figures} title="No bucket name contains this text.">
+          Press Enter to open it anyway: a bucket is created when its first key is stored.
         </Empty>
       ) : (
         figures.value !== undefined && figures.failure === undefined && coverage === 1 && <NoBuckets />
@@ -237,8 +237,8 @@ export function Buckets({ known = [] }: { readonly known?: readonly ListedBucket
         )}
         {rows.length > 0 && (
           <small>
-            {!isEmbedded && 'Sizes are those of one replica. '}Requests are counted for the busiest buckets.
-            {!mayOperate(rights) && ' Figures need a grant for the whole bucket.'}
+            {!isEmbedded && 'Sizes are for a single replica. '}Requests are counted for the busiest buckets.
+            {!mayOperate(rights) && ' To see a bucket’s statistics, you need a grant for the whole bucket.'}
           </small>
         )}
       </div>

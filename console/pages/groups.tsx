@@ -149,7 +149,8 @@ function FailingKeys({ groups }: { readonly groups: readonly GroupShown[] }) {
   return (
     <Card title="Failing keys">
       <p class="muted">
-        A consumer began these changes and did not confirm them. They are redelivered; other keys are not held back.
+        A consumer started processing these changes but did not confirm them. They will be redelivered, and do not block other
+        keys.
       </p>
       {rows.length > 0 && (
         <SortedTable
@@ -162,7 +163,7 @@ function FailingKeys({ groups }: { readonly groups: readonly GroupShown[] }) {
       )}
       {count > rows.length && (
         <p class="muted">
-          Not shown: {counted(count - rows.length, 'key')}. The list has the oldest of each group
+          Not shown: {counted(count - rows.length, 'key')}. The list shows the oldest keys of each group
           {!mayReadAll && ' that your grants cover'}.
         </p>
       )}
@@ -182,7 +183,7 @@ function Skip({ row: { group, encoded } }: { readonly row: FailingRow }) {
         act={() => change(group, 'POST', '/skip', { key_base64: encoded })}
       >
         <p>
-          The group <GroupName group={group} /> gives up on the failing change of <code>{shownKey(encoded)}</code>.
+          The group <GroupName group={group} /> will skip the failing change to <code>{shownKey(encoded)}</code>.
         </p>
         <p>{effectOfSkip}</p>
       </ConfirmButton>

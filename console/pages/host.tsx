@@ -121,7 +121,7 @@ function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: 
     Version: version,
     ...(!useContext(IsEmbedded) && {
       Place: `datacenter ${dc}, zone ${zone}`,
-      Owns: `${counted(partitions, 'replica')} of partitions, at weight ${weight}`,
+      Owns: `${counted(partitions, 'partition replica')}, with weight ${weight}`,
       HTTP: http,
       NATS: nats
     })
@@ -169,11 +169,11 @@ function LatestLog({ name, isDown }: { readonly name: string; readonly isDown: b
   const { lines, silent, failure } = useLogLines(new URLSearchParams(search).toString(), '', limit, true)
   return (
     <Card
-      title={isDown ? 'What the others logged about it' : 'Its log'}
+      title={isDown ? 'What other hosts logged about it' : 'Its log'}
       actions={<a href={hashOf('log', search)}>Search all lines</a>}
     >
       <Failure text={failure && `Can’t read the log: ${failure}.`} />
-      {!isDown && silent.length > 0 && <Failure text="It does not answer, so its latest lines are missing." />}
+      {!isDown && silent.length > 0 && <Failure text="It is not answering, so its latest log lines are missing." />}
       {lines?.length === 0 && failure === undefined && (isDown || silent.length === 0) && (
         <p class="muted">There are no lines.</p>
       )}

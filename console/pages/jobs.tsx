@@ -128,8 +128,9 @@ function Counts({ shown, actions }: { readonly shown: JobsShown; readonly action
       <SortedTable columns={[...bucketColumns, ...actions]} rows={shown.buckets} keyOf={({ bucket }) => bucket} noun="bucket" />
       <div class="footnote">
         <small>
-          A job is due if its time has come and it does not run. After a minute it also counts as late. A parked job has used up
-          its attempts, or failed permanently. A failing job is tried again, and may also count as due or running.
+          A job is due if its scheduled time has passed and it is not running. After a minute, it also counts as late. A parked
+          job has used up its attempts, or failed permanently. A failing job will be retried, and may also count as due or
+          running.
         </small>
       </div>
     </>

@@ -130,13 +130,13 @@ function HostLog({ search }: { readonly search: Search }) {
         <Failure text={failure === undefined ? undefined : `Can’t read the log: ${failure}.`} />
         {silent.length > 0 && (
           <Failure
-            text={`${listed(silent)} ${silent.length === 1 ? 'does not answer, so its' : 'do not answer, so their'} lines are missing.`}
+            text={`${listed(silent)} ${silent.length === 1 ? 'is not answering, so its' : 'are not answering, so their'} lines are missing.`}
           />
         )}
         {lines?.length === 0 && (
           <Empty source={{ failure }} title="Nothing was found.">
-            <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before its
-            start.
+            <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before it last
+            started.
           </Empty>
         )}
         {lines !== undefined && <LogList events={events} />}

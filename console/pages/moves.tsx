@@ -82,9 +82,9 @@ function Healing({ healing }: { readonly healing: HealingShown }) {
         >
           <p>
             {isPostponed
-              ? 'If a host has been down for long enough, the cluster goes on without it at once.'
-              : 'The cluster takes no host out for four hours. Keys of a host that is down have one copy fewer meanwhile.'}
-            {healing.state === 'under way' && ' The plan that heals is aborted.'}
+              ? 'If a host has been down for long enough, the cluster immediately continues without it.'
+              : 'The cluster will not remove or replace any host for four hours. Until then, the keys of a host that is down are missing one replica.'}
+            {healing.state === 'under way' && ' This aborts the healing plan that is in progress.'}
           </p>
         </ConfirmButton>
       </div>
@@ -103,7 +103,7 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
   const needed = down.filter(host => !mayRemove(cluster, host)).map(({ name }) => oneLine(name, 64))
   return (
     <Card title="Hosts that are down">
-      <p>If a host returns, it catches up by itself. Replace or remove it only if it is gone for good.</p>
+      <p>If a host returns, it catches up automatically. Replace or remove it only if it will never return.</p>
       {needed.length > 0 && (
         <p>
           Too few hosts would remain without {listed(needed)}. The <a href="#/">overview</a> has the commands for a replacement.
@@ -124,7 +124,7 @@ function RemoveButton({ host, cluster }: { readonly host: HostShown; readonly cl
   return (
     <ConfirmButton
       isDanger
-      label={`${cost === undefined ? 'Remove' : 'Go on without'} ${oneLine(name, 64)}`}
+      label={`${cost === undefined ? 'Remove' : 'Continue without'} ${oneLine(name, 64)}`}
       act={async () => {
         await post(`api/v1/hosts/${encodeURIComponent(name)}/removal${cost === undefined ? '' : '?accept_loss=true'}`)
         refresh(clusterPath)
@@ -132,9 +132,9 @@ function RemoveButton({ host, cluster }: { readonly host: HostShown; readonly cl
     >
       <p>
         {cost === undefined
-          ? `The other hosts take over its ${counted(partitions, 'replica')} of partitions, and copy the data from each other.`
-          : `The cluster gives up its ${counted(partitions, 'replica')} of partitions, and goes on with the copies of the other hosts.`}{' '}
-        It must not come back with its old data.
+          ? `The other hosts take over its ${counted(partitions, 'partition replica')}, and copy the data from each other.`
+          : `The cluster gives up its ${counted(partitions, 'partition replica')}, and continues with the replicas on the other hosts.`}{' '}
+        The removed host must not be started again with its old data.
       </p>
       {cost !== undefined && <p class="failure">This {cost}. Make sure that the host stays off.</p>}
       {zoneCost !== undefined && <p class="failure">The removal {visible(zoneCost)}.</p>}

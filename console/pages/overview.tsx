@@ -81,8 +81,8 @@ function StoreOverview({ host, disk }: { readonly host: HostShown; readonly disk
         <DiskCard host={host} disk={disk ?? (live && diskOf(live))} />
         <Card title="Embedded store" actions={<a href={hashOf('host', { name: host.name })}>Show its process</a>}>
           <p>
-            This store runs inside a program, with one copy of each key. Its load and log are those of the process that holds it.
-            If the store was closed, that process is <code>carillon console</code> itself.
+            This store runs inside a program, with one copy of each key. The load and the log shown here belong to the process
+            that has the store open. If no program had it open, that process is <code>carillon console</code> itself.
           </p>
         </Card>
       </div>
@@ -100,7 +100,7 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
   return (
     <Card title="Latest changes">
       {latest.length === 0 ? (
-        <Empty title="No changes">No host has changed its state since this one started.</Empty>
+        <Empty title="No changes">No host has changed state since the host that serves this page started.</Empty>
       ) : (
         <ol class="changes">
           {latest.map(({ atMs, host, before, state }) => (

@@ -68,8 +68,9 @@ export function UsersPage() {
             {users.length > 0 ? (
               <SortedTable columns={columnsOf(self, change)} rows={users} keyOf={({ user }) => user} noun="user" first={50} />
             ) : isOpen ? (
-              <Empty title="This cluster answers without a token.">
-                Users need one: set <code>token</code> on all hosts, or create a secured cluster with <code>carillon init</code>.
+              <Empty title="This cluster does not require a token.">
+                Users only work if a token is required: set <code>token</code> on all hosts, or create a secured cluster with{' '}
+                <code>carillon init</code>.
               </Empty>
             ) : (
               <Empty source={poll} title="The cluster’s token allows everything.">
@@ -253,8 +254,8 @@ function Actions({
   const { user, role, grants } = shown
   const path = `/${user}`
   const grant = async (field: Field): Promise<void> => {
-    if (grantsOf(field).length === 0) throw new Error('No keys are named: enter a bucket.')
-    await change('POST', `${path}/grants`, `${user} has the grants.`, { grants: grantsOf(field) })
+    if (grantsOf(field).length === 0) throw new Error('No keys were specified: enter a bucket.')
+    await change('POST', `${path}/grants`, `${user} now has these grants.`, { grants: grantsOf(field) })
   }
   const revoke = (field: Field): Promise<void> =>
     change('DELETE', `${path}/grants`, `The grant of ${user} was revoked.`, { grants: [JSON.parse(field('grant'))] })
@@ -263,7 +264,7 @@ function Actions({
       <FormButton label="Grant" title={`Let ${user} use more keys`} act={grant}>
         <GrantFields />
       </FormButton>
-      <FormButton label="Revoke" title={`Take a grant from ${user}`} isDanger isDisabled={grants.length === 0} act={revoke}>
+      <FormButton label="Revoke" title={`Revoke a grant from ${user}`} isDanger isDisabled={grants.length === 0} act={revoke}>
         <label>
           Grant
           <select name="grant">
@@ -280,8 +281,8 @@ function Actions({
         title={`Change ${user}`}
         act={field => change('PUT', path, `${user} was changed.`, roleIn(field))}
       >
-        {isSelf && <p>This is your own user. With another role, you can no longer change users.</p>}
-        <RoleFields initial={role} ifEmpty="as before" />
+        {isSelf && <p>This is your own user. If you change its role, you will no longer be able to manage users.</p>}
+        <RoleFields initial={role} ifEmpty="unchanged" />
       </FormButton>
       <ConfirmButton
         label="Rotate"

@@ -51,7 +51,7 @@ function Branch({ actor, ...drawn }: ActorProps) {
     <li class={spreads(actor) ? 'spreads' : kind === 'thread' ? 'lane' : undefined}>
       <Node actor={actor} {...drawn} />
       {kind === 'thread' && state === 'running' && children.length === 0 && <Badge level="bad">does not answer</Badge>}
-      {actor.name === 'work' && children.length === 0 && <small>no repair runs now</small>}
+      {actor.name === 'work' && children.length === 0 && <small>no repair is running</small>}
       {children.length > 0 && (
         <ul>
           {groupsOf(children).map(group =>

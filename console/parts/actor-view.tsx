@@ -33,14 +33,14 @@ function ActorActions({ host, actor, shown }: ActionsProps) {
     <p class="buttons">
       <ConfirmButton label="Restart" act={() => change(post(actorPath(host, actor, '/restart')))}>
         <p>
-          {oneLine(actor, 130)} on {oneLine(host, 64)} completes its work in progress, for at most 5 s, and starts again without
-          its present state.
+          {oneLine(actor, 130)} on {oneLine(host, 64)} gets up to 5 s to finish its work in progress, and then restarts without
+          its current state.
           {others.length > 0 && ` ${listed(others)} ${others.length === 1 ? 'restarts' : 'restart'} with it.`}
         </p>
       </ConfirmButton>
       {leftMs > 0 ? (
         <ConfirmButton label="Resume" act={() => change(ask(pathOfSuspension, { method: 'DELETE' }))}>
-          <p>{oneLine(actor, 130)} handles the messages that have waited.</p>
+          <p>{oneLine(actor, 130)} resumes, and handles the messages that are waiting.</p>
         </ConfirmButton>
       ) : (
         <ConfirmButton
@@ -49,13 +49,13 @@ function ActorActions({ host, actor, shown }: ActionsProps) {
           act={() => change(post(`${pathOfSuspension}&seconds=${suspensionSeconds}&force=true`))}
         >
           <p>
-            The messages of {oneLine(actor, 130)} on {oneLine(host, 64)} wait, up to the limit of its mailbox. Further ones are
-            refused. The suspension ends by itself.
+            Messages for {oneLine(actor, 130)} on {oneLine(host, 64)} are queued until its mailbox is full, and refused after
+            that. The suspension ends automatically.
             {suspension !== null && ` In the meantime, ${oneLine(suspension.effect)}.`}
           </p>
         </ConfirmButton>
       )}
-      {suspension?.is_refused === true && <small>It is never suspended, because {oneLine(suspension.effect)}.</small>}
+      {suspension?.is_refused === true && <small>It cannot be suspended, because {oneLine(suspension.effect)}.</small>}
     </p>
   )
 }
@@ -99,7 +99,7 @@ function Facts({ shown: { restarts, mailbox } }: { readonly shown: ActorShown })
 function Contents({ shown: { contents, summary } }: { readonly shown: ActorShown }) {
   return (
     <Card title="State">
-      <p class="muted">A part of what the actor holds in memory. Values of users are shown by their size.</p>
+      <p class="muted">Part of the actor’s in-memory state. For user data, only the size is shown.</p>
       <pre class="value">{visible(spreadJson(JSON.stringify(summary === undefined ? contents : { summary, contents })))}</pre>
     </Card>
   )

@@ -26,15 +26,15 @@ export function AuditView({ search, children }: { readonly search: string; reado
         {audit.failure !== undefined
           ? 'Audit'
           : audit.value === undefined
-            ? 'Reading the audit …'
+            ? 'Reading the audit log …'
             : auditSentence(entries, hostNow())}
       </h1>
       {children}
       <Card title="Entries, newest first">
-        {audit.failure !== undefined && <PollNote poll={audit} what="the audit" />}
+        {audit.failure !== undefined && <PollNote poll={audit} what="the audit log" />}
         {silent.length > 0 && (
           <Failure
-            text={`${listed(silent)} ${silent.length === 1 ? 'does not answer, so its' : 'do not answer, so their'} entries are missing.`}
+            text={`${listed(silent)} ${silent.length === 1 ? 'is not answering, so its' : 'are not answering, so their'} entries are missing.`}
           />
         )}
         {audit.value?.entries.length === 0 && (

@@ -27,7 +27,7 @@ export function BucketForm({ listed, list }: { readonly listed: ListedBucket; re
   const exists = isNew && !isSent && list.buckets.some(each => each.bucket === bucket && each.own.length > 0)
   const save = async (): Promise<void> => {
     // A browser would resolve such a name in the path.
-    if (/^\.+$/.test(bucket)) throw new Error('a bucket’s name begins with a letter or digit')
+    if (/^\.+$/.test(bucket)) throw new Error('a bucket name must begin with a letter or digit')
     setSent(true)
     await setProperties(bucket, changes).catch((error: unknown) => {
       setSent(false)
@@ -44,7 +44,7 @@ export function BucketForm({ listed, list }: { readonly listed: ListedBucket; re
           <input value={name} autocapitalize="off" spellcheck={false} onInput={event => setName(event.currentTarget.value)} />
         </label>
       )}
-      <Failure text={exists ? 'This bucket exists: open it to change its properties.' : undefined} />
+      <Failure text={exists ? 'This bucket already exists: open it to change its properties.' : undefined} />
       <div class="properties">
         {rows.map(row => (
           <Field

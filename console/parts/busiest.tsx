@@ -123,7 +123,7 @@ interface TableProps<T> {
 }
 
 function BusyTable<T extends Row>({ kind, more = [], rows }: TableProps<T>) {
-  if (rows.length === 0) return <Empty title={`No ${kind} is busy.`}>Requests show here within ten seconds.</Empty>
+  if (rows.length === 0) return <Empty title={`No ${kind} is busy.`}>Requests appear here within ten seconds.</Empty>
   const columns: readonly SortedColumn<T>[] = [
     { heading: kind[0]!.toUpperCase() + kind.slice(1), by: ({ id }) => id, cell: ({ name }) => name },
     {

@@ -25,8 +25,10 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
   const compact = (
     <ConfirmButton label="Compact" act={async () => setBegun(await post<CompactionShown>(path))}>
       <p>
-        {oneLine(host.name, 64)} copies its table while it serves, and returns the space that deleted values have left
-        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the copy
+        {oneLine(host.name, 64)} copies its table while it continues to serve requests, and releases the space left by deleted
+        values
+        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs enough free space
+        for a copy
         {parts === undefined ? '' : ' of one part at a time'}.
       </p>
     </ConfirmButton>
@@ -34,7 +36,7 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
   return (
     <Card title="Disk" actions={compact}>
       {disk === undefined ? (
-        <p class="muted">It has not reported its disk yet.</p>
+        <p class="muted">It has not reported its disk usage yet.</p>
       ) : (
         <>
           <DiskBar disk={disk} />
@@ -54,12 +56,12 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
       {saved > 0 && <p>Compression saves {bytesText(saved)} of its records.</p>}
       {parts !== undefined && (
         <p>
-          Its table is divided into {parts} files, which shrink by themselves. They keep up to{' '}
-          {bytesText(partsMemoryBytes(parts))} of memory.
+          Its table is divided into {parts} files, which shrink automatically. They use up to {bytesText(partsMemoryBytes(parts))}{' '}
+          of memory.
         </p>
       )}
       {dividing !== undefined && <p role="status">Its table is being divided: {Math.floor(100 * dividing)} % done.</p>}
-      <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
+      <Failure text={polled.failure && `Can’t read the progress of the compaction: ${polled.failure}.`} />
       {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
     </Card>
   )

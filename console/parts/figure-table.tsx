@@ -59,7 +59,7 @@ export function FigureTable({ histories }: Histories) {
 
 /** What a disk holds: a name, a size and a growth for each share. */
 export const diskShares: readonly (readonly [string, (disk: DiskUse) => readonly (number | undefined)[]])[] = [
-  ['Own files', ({ own, growth }) => [own, growth?.own]],
+  ['Host’s files', ({ own, growth }) => [own, growth?.own]],
   ['Other files', ({ used, own, growth }) => [own === undefined ? undefined : Math.max(0, used - own), growth?.others]],
   ['Free', ({ used, bytes }) => [bytes - used]]
 ]

@@ -104,11 +104,11 @@ function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'non
   const has = (code: string): boolean => cluster.health.reasons.some(reason => reason.code === code && reason.host === host.name)
   if (state === 'degraded') return [has('host_degraded') || has('host_unready') ? 'bad' : 'warn', state]
   if (hasStopped(host.name, cluster)) return ['bad', `${state}, stopped`]
-  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'up, no room']
+  if (state === 'up' && fullHosts(cluster).includes(host.name)) return ['bad', 'up, disk full']
   if (cluster.health.reasons.some(reason => reason.host === host.name && strainIn(reason) === 'overloaded'))
     return ['bad', `${state}, overloaded`]
   if (state === 'up' && host.ready === false)
-    return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
+    return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waiting for others']
   const [succession] = cluster.health.reasons.flatMap(reason => (reason.host === host.name && 'replaces' in reason ? reason : []))
   if (succession !== undefined) {
     const stage = succession.code === 'successor_refused' ? 'will not replace' : 'replaces'

@@ -54,11 +54,11 @@ export function JobActions({ job, onChange }: JobProps) {
     <div class="row-actions">
       {(state === 'parked' || (state === 'failing' && job.attempts > 0)) && (
         <ConfirmButton label="Retry" title="Retry this job?" dismissal="Close" act={() => change('retry')}>
-          <p>{which} becomes due now, and has all its attempts again.</p>
+          <p>{which} becomes due now, and its attempt count is reset.</p>
         </ConfirmButton>
       )}
       <ConfirmButton isDanger label="Cancel job" title="Cancel this job?" dismissal="Keep the job" act={() => change('cancel')}>
-        <p>{which} is removed for good. The key keeps its value, and an attempt that has begun goes on.</p>
+        <p>{which} is removed permanently. The key keeps its value, and an attempt that has already started continues.</p>
       </ConfirmButton>
     </div>
   )
@@ -85,8 +85,8 @@ export function FailedJobActions(props: FailedProps) {
 }
 
 const changes = {
-  retry: { word: 'Retry', effect: 'become due now, and have all their attempts again' },
-  cancel: { word: 'Cancel', effect: 'are removed for good, and never run. Their keys keep their values' }
+  retry: { word: 'Retry', effect: 'become due now, and their attempt counts are reset' },
+  cancel: { word: 'Cancel', effect: 'are removed permanently, and will never run. Their keys keep their values' }
 } as const
 
 function ChangeOfAll({ verb, row, hasMore, report, onChange }: FailedProps & { readonly verb: JobVerb }) {
@@ -140,8 +140,8 @@ function ChangeOfAll({ verb, row, hasMore, report, onChange }: FailedProps & { r
         </label>
       )}
       <p class="muted">
-        This includes jobs that {hasMore ? 'were not counted' : 'have failed since the count'}.
-        {!mayWriteAll && ' Jobs whose keys you may not write are left alone.'}
+        This includes jobs that {hasMore ? 'were not counted' : 'have failed since the jobs were counted'}.
+        {!mayWriteAll && ' Jobs are skipped if you are not allowed to write their keys.'}
       </p>
       {progress !== '' && <p role="status">{progress}</p>}
     </ConfirmButton>

@@ -58,8 +58,8 @@ export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
         </p>
       )}
       <p class="muted">
-        {joinWords(cluster, dc)} If you start the new host with <code>--newcomers wait</code>, its join can be staged above: then
-        this page shows the bytes and the time before anything moves.
+        {joinWords(cluster, dc)} If you start the new host with <code>--newcomers wait</code>, you can stage its join above. This
+        page then shows the amount of data and the expected time before anything moves.
       </p>
     </Card>
   )

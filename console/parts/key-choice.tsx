@@ -32,7 +32,7 @@ export function KeyChoice({ bucket, keys, rights }: ChoiceProps) {
   if (!isInDoubt) return <p class="muted">Reading the value …</p>
   return (
     <Card title="Which key do you mean?">
-      <p>This link does not say whether it gives the key as text or in base64url.</p>
+      <p>This link does not specify whether the key is plain text or encoded as base64url.</p>
       <ul>
         {keys.map(key => (
           <li key={key}>

@@ -67,8 +67,10 @@ function ValueText({ value, name, other }: ValueProps) {
       {sibling !== undefined && added !== undefined && (
         <p>
           {added.size + missing > 0
-            ? `Has ${counted(added.size, 'line')} that value ${number} lacks, and lacks ${missing} of its lines.`
-            : `${String(value.bytes) === String(sibling.bytes) ? 'Has the same bytes as' : 'Differs in bytes that are not marked from'} value ${number}.`}
+            ? `Compared with value ${number}: ${counted(added.size, 'line')} added, ${missing} removed.`
+            : String(value.bytes) === String(sibling.bytes)
+              ? `Has the same bytes as value ${number}.`
+              : `Differs from value ${number}, but the differences cannot be highlighted.`}
         </p>
       )}
       <Facts value={value} name={name}>
@@ -248,9 +250,9 @@ function Values({ values, name, store }: ValuesProps) {
   return (
     <>
       <p class="problem warn">
-        <strong>This key has {values.length} values</strong> (siblings), because clients wrote it at the same time, or put it
-        without the context of a read. None of them is lost.{' '}
-        {store ? 'Keep one, or store a merged value.' : 'A user who may write can resolve them.'}
+        <strong>This key has {values.length} values</strong> (siblings), because clients wrote it at the same time, or wrote it
+        without the context from a read. None of them is lost.{' '}
+        {store ? 'Keep one, or store a merged value.' : 'A user with write access can resolve them.'}
       </p>
       <div class="siblings">
         {values.map((value, index) => (

@@ -42,7 +42,7 @@ export function MessageView({ host, actor }: { readonly host: string; readonly a
 }
 
 function Watched({ watch: { handled, kinds, messages } }: { readonly watch: WatchShown }) {
-  if (handled === 0) return <p class="muted">It has handled no message so far.</p>
+  if (handled === 0) return <p class="muted">It has not handled any messages yet.</p>
   return (
     <>
       <Table columns={['Kind', ['Messages', 'number'], ['Bytes', 'wide number'], ['Took', 'number'], ['Slowest', 'wide number']]}>

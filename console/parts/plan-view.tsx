@@ -102,7 +102,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
         <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
       {lack !== undefined && (
-        <p class="failure">There is too little room: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.</p>
+        <p class="failure">There is not enough disk space: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.</p>
       )}
       {zoneCost !== undefined && <p class="failure">This plan {visible(zoneCost)}.</p>}
       {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
@@ -115,7 +115,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
           </Tile>
           <Tile title="Expected time" value={durationText(plan.seconds_expected * 1_000)}>
             <small>
-              at {bytesText(Math.round(plan.bytes_per_second))}/s a host, {plan.rate === 'throttle' ? 'the limit' : plan.rate}
+              at {bytesText(Math.round(plan.bytes_per_second))}/s per host ({plan.rate === 'throttle' ? 'throttled' : plan.rate})
             </small>
           </Tile>
         </div>
@@ -137,7 +137,7 @@ function BeforeAndAfter({ plan: { owners_after: after }, cluster, moves }: PlanP
       <figure>
         <Ring label="The ring now" owners={before} reachable={reachable} moves={movesBetween(before, after, moves)} />
         <figcaption>
-          Now <small>Marks inside show new owners, and grow once copied.</small>
+          Now <small>Marks on the inside show new owners, and grow once the data is copied.</small>
           <MatesView owners={before} />
         </figcaption>
       </figure>
@@ -160,7 +160,7 @@ function amountWords({
 }: PlanShown) {
   if (replicas === 0) return 'No data has to move.'
   const about = areExact ? '' : 'about '
-  return `${counted(replicas, 'replica')} of partitions have to move, ${about}${bytesText(Math.round(bytes))}, in about ${durationText(seconds * 1_000)}.`
+  return `The plan moves ${counted(replicas, 'partition replica')} (${about}${bytesText(Math.round(bytes))}), which will take about ${durationText(seconds * 1_000)}.`
 }
 
 function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words: readonly string[] }) {
@@ -175,12 +175,12 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
     <p class="buttons">
       {state === 'staged' && (
         <ConfirmButton
-          label={lack === undefined ? 'Commit the plan' : 'Commit without room'}
+          label={lack === undefined ? 'Commit the plan' : 'Commit anyway'}
           isPrimary={lack === undefined}
           isDanger={lack !== undefined}
           act={() => sendCommand(lack === undefined ? 'commit' : 'commit?ignore_room=true')}
         >
-          <p>This happens in order, with consecutive joins together:</p>
+          <p>These changes run in order, except that consecutive joins run together:</p>
           <ul>
             {words.map((text, index) => (
               <li key={index}>{text}</li>
@@ -190,14 +190,14 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
             {amountWords(plan)} {marginWords(margin)}
           </p>
           {lack !== undefined && (
-            <p class="failure">As estimated, {visible(lack)}. New values may then be refused, until you abort it.</p>
+            <p class="failure">According to the estimate, {visible(lack)}. New values may then be refused until you abort the plan.</p>
           )}
           {plan.warning !== undefined && <p class="failure">{visible(plan.warning)}.</p>}
         </ConfirmButton>
       )}
       {state === 'under way' && (
         <ConfirmButton label="Pause the plan" act={() => sendCommand('pause')}>
-          <p>No further change begins, and no data is fetched until you resume it.</p>
+          <p>No further changes start and no data is transferred until you resume the plan.</p>
         </ConfirmButton>
       )}
       {state === 'paused' && (
@@ -208,8 +208,8 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
       <ConfirmButton label="Abort the plan" act={() => sendCommand('abort')}>
         <p>
           {state === 'staged'
-            ? 'The staged changes are dropped. Nothing has moved.'
-            : 'Changes that are done stay. The others are dropped, and what was fetched for them is forgotten.'}
+            ? 'The staged changes are discarded. Nothing has moved.'
+            : 'Completed changes remain in effect. The others are discarded, along with any data that was already copied for them.'}
           {plan.by === 'healing' && ' Healing is postponed by at least an hour.'}
         </p>
       </ConfirmButton>

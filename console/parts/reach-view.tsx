@@ -31,7 +31,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
   if (names.length < 2) return null
   return (
     <Card title="Who reaches whom">
-      <PollNote poll={poll} what="who reaches whom" />
+      <PollNote poll={poll} what="the connections between hosts" />
       {reach !== undefined && poll.failure === undefined && <p>{reachSentence(reach)}</p>}
       {reach !== undefined && names.length <= tableHostsMax && <ReachTable reach={reach} names={names} />}
       {reach !== undefined && names.length > tableHostsMax && (

@@ -38,7 +38,7 @@ export function RepairView() {
     <ConfirmButton label="Repair now" act={begin}>
       <p>
         Every host compares its replicas with those of the others in this datacenter, repairs what differs, and delivers its
-        hints. Hosts also do this by themselves, several times a minute.
+        hints. Hosts also do this automatically, several times a minute.
       </p>
     </ConfirmButton>
   )
@@ -86,7 +86,7 @@ function Progress({ progress }: { readonly progress: RepairProgress }) {
       {hasEnded && failure === undefined ? 'The repair is complete' : `${through} of ${counted(pieces, 'task')} done`}:{' '}
       {counted(repaired, 'record')} repaired, {counted(delivered, 'write')} delivered
       {comparison && `; ${comparisonText(comparison)}`}.
-      {hasEnded && failure !== undefined && ` The repair is incomplete, as ${oneLine(failure, 400)}.`}
+      {hasEnded && failure !== undefined && ` The repair is incomplete: ${oneLine(failure, 400)}.`}
     </p>
   )
 }

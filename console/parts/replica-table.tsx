@@ -45,8 +45,8 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
           </Table>
           {value.hints.slice(0, hintsShown).map(({ target, keeper, age_ms: ageMs }, index) => (
             <p key={index}>
-              {oneLine(keeper, 64)} has held a hint for {oneLine(target, 64)} for {durationText(ageMs)}, and delivers it once that
-              host is up.
+              {oneLine(keeper, 64)} has held a hint for {oneLine(target, 64)} for {durationText(ageMs)}, and will deliver it once
+              that host is up.
             </p>
           ))}
         </>

@@ -111,9 +111,10 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
             <p>Placement: {placementText(ring.value ?? {})}.</p>
             <MatesView owners={owners} chosen={highlighted} />
             <small>
-              Each slice is a partition and each band one of its owners, the first outermost.
-              {[...drawn].some(name => !reachable.has(name)) && ' Marks outside show partitions that lack replicas.'}
-              {moving.moves.length > 0 && ' Marks inside show new owners, and grow once copied.'}
+              Each slice is a partition, and each band is one of its owners, with the first owner outermost.
+              {[...drawn].some(name => !reachable.has(name)) &&
+                ' Marks on the outside show partitions that are missing replicas.'}
+              {moving.moves.length > 0 && ' Marks on the inside show new owners, and grow once the data is copied.'}
               {dc !== undefined && ' Other datacenters show their rings in their own consoles.'}
             </small>
             <KeyPlace lookup={lookup} reachable={reachable} />
@@ -150,7 +151,7 @@ function Legend({ hosts, members, reachable, chosen, choose }: LegendProps) {
           onClick={() => choose(name === chosen ? undefined : name)}
         >
           {oneLine(name, 64)}
-          {!reachable.has(name) && ` is ${members.find(each => each.name === name)?.state ?? 'away'}`}
+          {!reachable.has(name) && ` is ${members.find(each => each.name === name)?.state ?? 'unavailable'}`}
         </button>
       ))}
       {more}
@@ -175,7 +176,7 @@ interface KeyPlaceProps {
 function KeyPlace({ lookup: { typed, type, bucket, failure, place }, reachable }: KeyPlaceProps) {
   const mayOpen = mayUse(useRights(), 'reads', bucket, typed.key)
   return (
-    <div class="key-place" role="search" aria-label="Place of a key">
+    <div class="key-place" role="search" aria-label="Location of a key">
       <div class="controls">
         <label>
           Locate a key
@@ -204,7 +205,7 @@ function KeyPlace({ lookup: { typed, type, bucket, failure, place }, reachable }
         {place !== undefined && <strong>Partition {place.partition} </strong>}
         {place?.owners.map(name => (
           <span key={name}>
-            <HostName name={name} /> {!reachable.has(name) && <Badge level="bad">away</Badge>}{' '}
+            <HostName name={name} /> {!reachable.has(name) && <Badge level="bad">unavailable</Badge>}{' '}
           </span>
         ))}
         {place !== undefined && mayOpen && <a href={hashOfKey(bucket, encodedKey(typed.key))}>Open the key</a>}

@@ -20,10 +20,10 @@ export function SilentHost({
       <p>
         <strong>
           {own === undefined ? 'The host that serves this page' : oneLine(own.name)}{' '}
-          {isAnswered ? 'answers with an error' : 'does not answer'}
+          {isAnswered ? 'has been returning errors' : 'has not answered'}
         </strong>{' '}
         for {durationText(Date.now() - failingSinceMs)}: {oneLine(failure, 400)}.
-        {value === undefined ? '' : ' What is shown below is old.'}
+        {value === undefined ? '' : ' The information below is out of date.'}
       </p>
       {others.length > 0 && (
         <p>

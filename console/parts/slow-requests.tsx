@@ -29,7 +29,7 @@ export function SlowRequests({ host }: { readonly host: string }) {
       {silent.length > 0 && <p class="failure">No answer from {listed(silent)}.</p>}
       {poll.value !== undefined && requests.length === 0 && (
         <Empty source={poll} title={`No request was slow or failed${silent.length > 0 ? ' on the hosts that answer' : ''}.`}>
-          One that does shows here, with the time of each step.
+          Slow and failed requests appear here, with the duration of each step.
         </Empty>
       )}
       <ul class="slow">

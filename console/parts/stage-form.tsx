@@ -24,7 +24,7 @@ const changes: Readonly<Record<OfferedChange, string>> = Object.freeze({
   join: 'A waiting host joins',
   replace: 'A waiting host replaces another',
   leave: 'A host leaves',
-  weight: 'A host takes more or less'
+  weight: 'A host’s weight changes'
 })
 
 /** Stages a change: hosts compute its effect, and nothing moves before it is committed. */

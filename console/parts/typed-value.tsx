@@ -73,7 +73,7 @@ function RemoveButton({ what, act }: { readonly what: string; readonly act: () =
   return (
     <span class="remove">
       <ConfirmButton label="Remove" isDanger isAboutData act={act}>
-        <p>This removes {what}. What another client adds at the same time stays.</p>
+        <p>This removes {what}. Anything that another client adds at the same time is kept.</p>
       </ConfirmButton>
     </span>
   )
@@ -137,7 +137,7 @@ function OperationForm({ type, operate }: { readonly type: 'counter' | 'set' | '
     void operate(member)
       .then(
         () => setText(name === 'add' ? '' : text),
-        error => setFailure(`${messageOf(error)}. If you send the same operation again, it counts once.`)
+        error => setFailure(`${messageOf(error)}. If you send the same operation again, it is applied only once.`)
       )
       .finally(() => setBusy(false))
   }

@@ -44,7 +44,7 @@ export function ValueEditor({ label, like, isMerge = false, store }: EditorProps
           onInput={event => setText(event.currentTarget.value)}
         />
       </label>
-      {begin.includes('\r') && <p class="muted">Browsers change the ends of lines to a single line feed.</p>}
+      {begin.includes('\r') && <p class="muted">Browsers convert all line endings to a single line feed (LF).</p>}
       <Failure text={typeof value === 'string' && text !== '' ? value : undefined} />
       <p class="buttons">
         <ConfirmButton
@@ -58,7 +58,7 @@ export function ValueEditor({ label, like, isMerge = false, store }: EditorProps
         >
           <p>
             {isMerge
-              ? 'The new value replaces what this page shows. If another client has written in the meantime, both values stay.'
+              ? 'The new value replaces what this page shows. If another client has written in the meantime, both values are kept.'
               : 'The new value replaces whatever the key holds, even if another client has written in the meantime.'}
           </p>
         </ConfirmButton>

@@ -21,13 +21,13 @@ export function groupText({ group, bucket, prefix }: NamedGroup): string {
 
 /** What a reset does, as a sentence. */
 export function effectOfReset(to: string): string {
-  if (to === 'now') return 'Its consumers never get the changes that are waiting.'
-  if (to === 'gap') return 'Its consumers get a gap, and then all existing keys again.'
+  if (to === 'now') return 'Its consumers will never receive the pending changes.'
+  if (to === 'gap') return 'Its consumers will be notified of a gap, and will then receive all existing keys again.'
   return to === 'first'
-    ? 'Its consumers get all existing keys again, but not the deletes that are waiting.'
-    : 'Its consumers get only the changes after that position.'
+    ? 'Its consumers will receive all existing keys again, but not the pending deletes.'
+    : 'Its consumers will receive only the changes after that position.'
 }
 
-export const effectOfSkip = 'Its consumers never get that change, but they get later changes of the key.'
+export const effectOfSkip = 'Its consumers will never receive that change, but they will receive later changes to the key.'
 
-export const effectOfRemoval = 'Its position is lost, and a consumer that comes later starts a new group.'
+export const effectOfRemoval = 'Its position is lost, and a consumer that connects later starts a new group.'

@@ -107,7 +107,7 @@ export async function* changeSteps(take: (cursor: string) => Promise<JobsChanged
 }
 
 export function changedText(verb: JobVerb, { changed, forbidden }: Omit<JobsChanged, 'bucket'>): string {
-  const left = forbidden === 0 ? '' : `; ${counted(forbidden, 'job')} left alone, whose keys you may not write`
+  const left = forbidden === 0 ? '' : `; ${counted(forbidden, 'job')} skipped, because you are not allowed to write their keys`
   return `${counted(changed, 'job')} ${verb === 'retry' ? 'retried' : 'cancelled'}${left}`
 }
 
@@ -124,7 +124,7 @@ export interface JobsRepaired {
 /** Sentences about what the counts leave out. */
 export function remarksOnCounts({ buckets }: JobsShown): string[] {
   const remarks = buckets.flatMap(({ bucket, other_datacenter: home, failure, more }) => {
-    if (home !== null) return `The jobs of ${bucket} are decided by datacenter ${home}: ask there.`
+    if (home !== null) return `The jobs of ${bucket} are managed by datacenter ${home}: connect to a host there.`
     if (failure !== undefined) return `The jobs of ${bucket} could not be counted: ${failure}.`
     return more === true ? `Only the oldest jobs of ${bucket} were counted: there may be more.` : []
   })
@@ -134,14 +134,14 @@ export function remarksOnCounts({ buckets }: JobsShown): string[] {
 export function remarksOnFailures({ buckets, failures, unreadable }: JobsShown): string[] {
   const count = failures === undefined ? 0 : failedBeyond(buckets, failures)
   const reason = `with rarer names${unreadable === undefined ? '' : ', or outside your grants'}`
-  return count > 0 ? [`The failures by name leave out ${counted(count, 'job')} ${reason}.`] : []
+  return count > 0 ? [`The failures by name do not include ${counted(count, 'job')} ${reason}.`] : []
 }
 
 export function remarksOnList({ buckets, jobs, unreadable = 0 }: JobsShown): string[] {
   const count = buckets.reduce((sum, { running = 0, due = 0, parked = 0, total = running + due + parked }) => sum + total, 0)
   return [
-    ...(count - unreadable > jobs.length ? [`The list has ${jobs.length} of ${count} jobs: the oldest of each state.`] : []),
-    ...(unreadable > 0 ? [`The list leaves out ${counted(unreadable, 'job')} outside your grants.`] : [])
+    ...(count - unreadable > jobs.length ? [`The list shows ${jobs.length} of ${count} jobs: the oldest in each state.`] : []),
+    ...(unreadable > 0 ? [`The list does not include ${counted(unreadable, 'job')} outside your grants.`] : [])
   ]
 }
 

@@ -21,7 +21,7 @@ export function comparisonProgress(items: readonly WorkItem[]): ComparisonProgre
 
 export function comparisonText({ partitions, compared, checking, differing, keys_done: done, keys }: ComparisonProgress): string {
   const parts = [`${compared} of ${counted(partitions, 'partition')} compared`]
-  if (checking > 0) parts.push(`${counted(checking, 'waits', 'wait')} for the check of trees`)
+  if (checking > 0) parts.push(`${checking} waiting for Merkle tree verification`)
   if (differing > 0) parts.push(counted(differing, 'differs', 'differ'))
   if (keys > 0) parts.push(`${Math.floor((100 * done) / keys)} % of ${keys.toLocaleString('en')} keys read`)
   return parts.join(', ')

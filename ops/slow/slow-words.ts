@@ -19,7 +19,7 @@ export function stepText({ step, host }: SpanShown): string {
 export function noteOf({ role, hedge, trouble, ms }: SpanShown): string {
   const notes = [
     role === 'fallback' || role === 'joining' ? role : '',
-    hedge ? 'asked as others were slow' : '',
+    hedge ? 'asked because others were slow' : '',
     trouble === '' && ms === null ? 'no answer' : trouble
   ]
   return notes.filter(note => note !== '').join(', ')

@@ -47,7 +47,7 @@ export const bucketsSteps: Steps = {
       await page.getByText('This key has 2 values (siblings), because').waitFor()
       const milk = page.getByRole('region', { name: /^Value/ }).filter({ hasText: 'milk' })
       await milk.getByText(/^Written through host-\d at .*\d\d:\d\d:\d\d\.\d{3}$/).waitFor()
-      await milk.getByText('Has 2 lines that value 1 lacks, and lacks 1 of its lines.').waitFor()
+      await milk.getByText('Compared with value 1: 2 lines added, 1 removed.').waitFor()
       t.same(await milk.locator('ins').allTextContents(), ['  "milk",\n', '  12345678901234567890\n'])
       await milk.getByRole('button', { name: 'Keep this one' }).press('Enter')
       await page.getByRole('dialog').press('Escape')

@@ -127,7 +127,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await awaitHeadline(/^All \d hosts are up/)
     const frozen = cluster.processOf('host-1')!
     frozen.kill('SIGSTOP')
-    await page.getByText('host-1 does not answer').waitFor()
+    await page.getByText('host-1 has not answered').waitFor()
     await page.getByRole('alert').getByRole('link', { name: 'host-2' }).waitFor()
     frozen.kill('SIGCONT')
     await page.getByRole('heading', { name: /^All \d hosts are up/ }).waitFor()

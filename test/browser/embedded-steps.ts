@@ -26,7 +26,7 @@ export const embeddedSteps: Steps = {
       await page.reload()
       await page.getByRole('row', { name: /^users plain .* 2 h$/ }).waitFor()
       await page.getByRole('row', { name: /^mail of users/ }).waitFor()
-      await page.getByRole('region', { name: 'Disk' }).getByText('Own files').waitFor()
+      await page.getByRole('region', { name: 'Disk' }).getByText('Host’s files').waitFor()
       t.notMatch(await page.getByRole('main').innerText(), /zone|weight|replica/i)
       await page.getByRole('link', { name: 'Show its process' }).click()
       t.notMatch(await page.getByRole('region', { name: 'About' }).innerText(), /zone|weight|replica/i)

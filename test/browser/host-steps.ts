@@ -35,9 +35,11 @@ export const hostSteps: Steps = {
 
     await t.test('the disks → whether they last the night, own files apart from others, sorted on request', async t => {
       const disks = region(page, 'Disks')
-      await disks.getByRole('heading', { name: /^The (?:disks? .*|fullest disk, of host-\d, is \d+ % full)/ }).waitFor()
       await disks
-        .getByRole('row', { name: /^host-3 .*% [\d.]+ .iB [\d.]+ .iB [\d.]+ .iB No forecast yet: observed for/ })
+        .getByRole('heading', { name: /^(?:No disk will be full|The disk .*|The fullest disk, on host-\d, is \d+ % full)/ })
+        .waitFor()
+      await disks
+        .getByRole('row', { name: /^host-3 .*% [\d.]+ .iB [\d.]+ .iB [\d.]+ .iB No forecast yet: it needs 10 min/ })
         .waitFor()
       await disks.getByRole('button', { name: 'Host' }).dblclick()
       await disks.locator('[aria-sort=descending]').waitFor()
@@ -48,7 +50,7 @@ export const hostSteps: Steps = {
       const headers = { authorization: `Bearer ${token}`, 'carillon-client': 'shopping list' }
       for (let at = 0; at < 20; at++) await (await fetch(`${url}/api/v1/buckets/default/keys/cart`, { headers })).arrayBuffer()
       const clients = page.getByRole('region', { name: 'Clients' })
-      await clients.getByText(/causes \d+ % of the load|is the only client/).waitFor()
+      await clients.getByText(/caused \d+ % of the load|was the only client/).waitFor()
       await clients.getByRole('row', { name: /^shopping list/ }).waitFor()
       await page.getByRole('region', { name: 'Keys' }).getByRole('link', { name: 'cart' }).waitFor()
     })
@@ -106,7 +108,7 @@ export const hostSteps: Steps = {
       await page.goto(`${url}/console#/host?name=host-3`)
       await page.getByRole('heading', { name: 'host-3 down', exact: true }).waitFor()
       await region(page, 'Needs attention').getByRole('heading', { name: 'host-3 is down' }).waitFor()
-      await region(page, 'What the others logged about it').getByRole('listitem').first().waitFor()
+      await region(page, 'What other hosts logged about it').getByRole('listitem').first().waitFor()
       t.equal(await tile(page, 'Uptime').count(), 0)
     })
 
@@ -115,12 +117,12 @@ export const hostSteps: Steps = {
         .getByText(/^resident [\d.]+ [MG]iB$/)
         .waitFor()
       await visit(page, 'Load')
-      await page.getByText('This page has kept the curves of host-3 (until').waitFor()
+      await page.getByText('this page loaded earlier from host-3 (until').waitFor()
       await chart(page, 'Memory')
         .getByText(/^host-3/)
         .waitFor()
       const late = await logIn(await open(`${url}/console#/load`), token)
-      await late.getByText('The curves of host-3 are missing').waitFor()
+      await late.getByText('The charts have no data for host-3').waitFor()
       await late.context().close()
     })
   },

@@ -52,7 +52,7 @@ export const ringSteps: Steps = {
     await t.test('a change of the ring → what a join would move, and a staged change, which is aborted', async t => {
       await visit(page, 'Moves and repair')
       await page.getByText('About 16 replicas of 96 would move to it').waitFor()
-      await page.getByLabel('Plan a change').selectOption('A host takes more or less')
+      await page.getByLabel('Plan a change').selectOption('A host’s weight changes')
       await page.getByRole('combobox', { name: 'Host', exact: true }).selectOption('host-2')
       await page.getByRole('button', { name: 'Show its effect' }).click()
       await page.getByRole('row', { name: /host-2 gets the weight 2/ }).waitFor()
@@ -69,7 +69,7 @@ export const ringSteps: Steps = {
     await t.test('all hosts are up → a table says that each reaches every other one, and since when', async () => {
       await visit(page, 'Overview')
       const reach = page.getByRole('region', { name: 'Who reaches whom' })
-      await reach.getByText('Every host reaches every other one.').waitFor()
+      await reach.getByText('All hosts can reach each other.').waitFor()
       await reach.getByRole('row', { name: 'host-2 yes yes' }).waitFor()
       await reach.getByLabel('All connections of').selectOption('host-2')
       await reach.getByRole('row', { name: /^host-3 directly since \d\d:\d\d:\d\d open since/ }).waitFor()

@@ -155,7 +155,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       fits(t, await groups('remove', 'mail', '-y'), { status: 1, err: /consumer/ })
       await feed.return()
       for (const key of ['a', 'b', 'c']) await jobs.set(key, 1)
-      fits(t, await groups('reset', 'mail', '--to', 'now'), { status: 1, err: /never get.*was not reset/s })
+      fits(t, await groups('reset', 'mail', '--to', 'now'), { status: 1, err: /never receive.*was not reset/s })
       fits(t, await groups('reset', 'mail', '--to', 'soon', '-y'), { status: 1, err: /position/ })
       t.match((await groups()).out, /mail +jobs +no consumers +0 +3 /)
       const series = 'carillon_group_behind_changes{bucket="jobs",group="mail"} 3\n'
@@ -178,7 +178,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
           for await (const change of feed) if (typeof change.key === typeof key) break
           const shown = typeof key === 'string' ? key : 'base64:/w=='
           t.match((await groups()).out, new RegExp(`mail +letters +failing [^]*\\nmail +letters +${shown} +1 `))
-          fits(t, await groups('skip', 'mail', shown), { status: 1, err: /never get that change.*was not skipped/s })
+          fits(t, await groups('skip', 'mail', shown), { status: 1, err: /never receive that change.*was not skipped/s })
           fits(t, await groups('skip', 'mail', 'other', '-y'), { status: 1, err: /fail/ })
           const { status, out } = await groups('skip', 'mail', shown, '-y')
           t.same([status, out], [0, `the failing change of ${shown} in the group mail of letters was skipped\n`])

@@ -65,10 +65,10 @@ t.test('a handoff worker was lost, and has left the tree → its entry says who 
     crashesOf('a', thread, [handoff({ at_ms: 6, cause: 'crash', successor: 'new', completed: true, ...loss })])
   const text = 'Task: hand off hints to b (completed)'
   fits(t, entries({}), [{ reason: 'no room', restartedBy: 'work', work: { title: 'a new worker took over', text } }])
-  fits(t, entries({ successor: null, completed: false }), [{ work: { isTaken: false, text: /waits for its turn/ } }])
-  fits(t, entries({ cause: 'silence' }), [{ event: 'fell silent', restartedBy: null, work: { isTaken: true } }])
+  fits(t, entries({ successor: null, completed: false }), [{ work: { isTaken: false, text: /queued/ } }])
+  fits(t, entries({ cause: 'silence' }), [{ event: 'stopped responding', restartedBy: null, work: { isTaken: true } }])
   t.equal(entries({ cause: 'silence' }).length, 1)
   t.equal(entries({ at_ms: 4 })[0]!.work, undefined, 'an earlier loss says nothing about this crash')
   const died = actor('system', 'thread', { last_crash: crashAt(5) })
-  fits(t, crashesOf('a', died, [handoff()]), [{ work: { text: 'Handoff to 1 of 1 host has run since.' } }])
+  fits(t, crashesOf('a', died, [handoff()]), [{ work: { text: 'Handoff to 1 of 1 host has run since then.' } }])
 })

@@ -27,7 +27,7 @@ t.test('audit: acts and refusals → the sentence has the latest act, and how of
     'The latest change was POST /api/v1/repair at 11:59:00, and credentials were refused 22 times.'
   )
   t.equal(auditSentence([act], nowMs), 'The latest change was POST /api/v1/repair at 11:59:00.')
-  t.equal(auditSentence([], nowMs), 'Operators changed nothing.')
+  t.equal(auditSentence([], nowMs), 'No operator has made a change.')
 })
 
 t.test('audit: who asked → as much as the door knows', async t => {

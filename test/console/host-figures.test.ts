@@ -53,15 +53,15 @@ t.test('disks → whether they last the night, and which host needs space', asyn
   const cases: [Given[], RegExp, string[]][] = [
     [
       [{ host: 'a' }, { host: 'b', share: 0.5 }],
-      /^The disks will last the night: .* none fills noticeably\. The fullest disk, of b, is 50 % full\.$/,
+      /^No disk will be full within 12 hours: .* none is filling up noticeably\. The fullest disk, on b, is 50 % full\.$/,
       []
     ],
     [
       [{ host: 'a', fullHours: 5 }, { host: 'b' }],
-      /^The disk of a will not last the night: .* full in 5 h\. Its own files grow most\.$/,
+      /^The disk of a is about to fill up: .* full in 5 h\. Most of the growth comes from the host’s own files\.$/,
       ['a: at the growth rate of the last 59 minutes, the disk will be full in 5 hours']
     ],
-    [[{ host: 'a', fullHours: 200 }], /^The disks will last the night: .* the first is full in 8 days\./, []],
+    [[{ host: 'a', fullHours: 200 }], /^No disk will be full within 12 hours: .* the first one will be full in 8 days\./, []],
     [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['a: the disk is 97 % full, with 30 B free']],
     [[], /^No host has reported its disk usage/, []]
   ]
@@ -73,7 +73,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
       titles
     )
   }
-  t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /known after ten minutes/)
+  t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /available after ten minutes/)
   const refusing = diskConcerns([{ ...historyOf({ host: 'a', share: 0.9 }), disk_refuses_writes: true }])
   fits(t, refusing, [
     { level: 'bad', title: /^a: the disk is 90 % full/, cause: /new values may be refused/, next: /#free-a-full-disk/ }
@@ -86,10 +86,10 @@ t.test('limits: requests of a client are refused → the host is named as long a
     return limitConcerns([{ ...history, figures: { ...history.figures, limited_per_second: rates } }])
   }
   fits(t, limited([0, 12.4]), [
-    { level: 'warn', title: 'a: refuses requests over a limit', cause: /^12 requests a second are refused/ }
+    { level: 'warn', title: 'a: requests that exceed a limit are being refused', cause: /^12 requests per second are refused/ }
   ])
-  fits(t, limited([1.2]), [{ cause: /^1 request a second is refused/ }])
-  fits(t, limited([0.1]), [{ cause: /^Less than one request a second is refused/ }])
+  fits(t, limited([1.2]), [{ cause: /^1 request per second is refused/ }])
+  fits(t, limited([0.1]), [{ cause: /^Less than one request per second is refused/ }])
   t.same(limited([12, 0]), [])
 })
 
@@ -113,14 +113,17 @@ t.test('forecast: a disk fills → whose files grow, for how long that was obser
     {
       title: /the last 14 minutes/,
       next: /find what else writes/,
-      link: ['#/host?name=a', 'Show how it fills']
+      link: ['#/host?name=a', 'Show its disk usage']
     }
   ])
   fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ level: 'bad', next: /add hosts/ }])
   fits(t, diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: /^Delete other files on that disk, or enlarge it/ }])
-  t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: observed for 2 min /)
-  t.equal(forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!), 'Not filling, at the pace of the last 10 min.')
-  t.same([0, 0.1, -0.1].map(growthText), ['steady', '+360 B an hour', '−360 B an hour'])
+  t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: .* has 2 min /)
+  t.equal(
+    forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!),
+    'Not filling up, at the growth rate of the last 10 min.'
+  )
+  t.same([0, 0.1, -0.1].map(growthText), ['steady', '+360 B per hour', '−360 B per hour'])
 })
 
 t.test('forecast: a host of an earlier release → nothing is claimed about its own files or the time observed', async t => {
@@ -141,18 +144,18 @@ t.test(
     t.same(rangeTimes([], 3), [])
     const lines = [[1, 5], [null], [9, 0], [2, 2]].map(values => ({ values }))
     t.same(highestLines(lines, 2), [lines[0], lines[2]])
-    t.equal(loadSentence(histories), '2 hosts serve 42 requests a second, and none fails.')
+    t.equal(loadSentence(histories), '2 hosts are serving 42 requests per second, and none are failing.')
     const failing = { ...histories[0]!, figures: { ...histories[0]!.figures, failed_per_second: [1.5] } }
-    t.equal(loadSentence([failing]), 'a serves 12 requests a second, and 1.5 a second fail.')
+    t.equal(loadSentence([failing]), 'a is serving 12 requests per second, and 1.5 per second are failing.')
     const refusing = { ...histories[0]!, figures: { ...histories[0]!.figures, refused_per_second: [12] } }
-    t.equal(loadSentence([refusing]), 'a serves 12 requests a second, and 12 a second are refused.')
+    t.equal(loadSentence([refusing]), 'a is serving 12 requests per second, and 12 per second are refused.')
     t.equal(loadSentence([historyOf({ host: 'a', gets: [0] })]), 'a serves no requests.')
   }
 )
 
 t.test('background work of a host → the kinds that take 1 % of a thread or more, and what holds them back', async t => {
   const busy = { work: { transfer: 0.5, scrub: 0.002 }, held_back: { cpu: 0.2 } }
-  t.equal(backgroundSentence(busy), 'Share of a thread now: transfer 50 %; held back by a lack of CPU.')
+  t.equal(backgroundSentence(busy), 'Current share of a thread: transfer 50 %; throttled by a lack of CPU.')
   t.match(backgroundSentence({ work: { scrub: 0.002 }, held_back: {} }), /^No kind/)
 })
 

@@ -23,9 +23,9 @@ t.test('figures: from none to millions → short enough for an axis, and never a
 
 t.test('the busiest clients in a sentence: one, several, none lately, none at all', async t => {
   const clientOf = (client: string, share: number) => ({ client, minute: { share } }) as unknown as BusyClient
-  t.equal(clientsSentence([clientOf('a', 1)]), 'a is the only client of the last minute.')
-  t.match(clientsSentence([clientOf('a', 0.6), clientOf('b', 0.4)]), /^a causes 60 % of the load/)
-  t.match(clientsSentence([clientOf('a', 0.6)]), /^a causes 60 %/, 'the others are not listed')
+  t.equal(clientsSentence([clientOf('a', 1)]), 'a was the only client in the last minute.')
+  t.match(clientsSentence([clientOf('a', 0.6), clientOf('b', 0.4)]), /^a caused 60 % of the load/)
+  t.match(clientsSentence([clientOf('a', 0.6)]), /^a caused 60 %/, 'the others are not listed')
   t.match(clientsSentence([clientOf('a', 0)]), /^No client .* last minute/)
   t.match(clientsSentence([]), /^No client .* last hour/)
 })
@@ -48,10 +48,10 @@ t.test(
       const [from = '', to = ''] = pair.split(' ')
       return cellOf(from, to).join(' ')
     })
-    t.same(words, ['bad by others', 'good yes', 'warn detour', 'bad no', 'none ?'])
+    t.same(words, ['bad indirectly', 'good yes', 'warn detour', 'bad no', 'none ?'])
     t.equal(reachSentence(reach), '2 pairs of hosts have a broken connection.')
-    t.equal(reachSentence({ ...reach, pairs: [] }), '2 hosts do not answer. The others reach each other.')
-    t.equal(reachSentence({ hosts: ['a'], silent: [], unreached: ['b'], pairs: [] }), '1 host does not answer.')
+    t.equal(reachSentence({ ...reach, pairs: [] }), '2 hosts are not answering. The others can reach each other.')
+    t.equal(reachSentence({ hosts: ['a'], silent: [], unreached: ['b'], pairs: [] }), '1 host is not answering.')
     fits(t, reachConcerns(reach), [
       { title: 'a cannot reach b directly; b can reach a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
       { title: /^b cannot connect to the threads of c/, next: /^Open the ports/ }

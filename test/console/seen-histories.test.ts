@@ -31,6 +31,9 @@ t.test('seen histories: hosts are silent → where their curves end, or that the
   const [seen, nowMs] = [new SeenHistories(), new Date(2026, 0, 1, 12).getTime()]
   seen.add(answerOf('a', [nowMs / 1_000 - 60]))
   seen.add(answerOf('b', []))
-  fits(t, seen.gapSentences(['a', 'b', 'c'], nowMs), [/curves of a \(until 11:59:00\)/, /^The curves of b and c are missing/])
+  fits(t, seen.gapSentences(['a', 'b', 'c'], nowMs), [
+    /loaded earlier from a \(until 11:59:00\)/,
+    /^The charts have no data for b and c:/
+  ])
   t.same(seen.gapSentences([], nowMs), [])
 })

@@ -42,7 +42,7 @@ t.test('siblings, as a host sends them → the same bytes and types, and when th
     read.map(({ expiresMs }) => expiresMs),
     [0, 108_000, 0]
   )
-  t.throws(() => partsOf(new Uint8Array(body).slice(0, 130), 0), /cut off/)
+  t.throws(() => partsOf(new Uint8Array(body).slice(0, 130), 0), /truncated/)
 })
 
 t.test('a value → text if a person can read it; an edited text → bytes of the same type', async t => {

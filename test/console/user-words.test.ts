@@ -10,10 +10,10 @@ t.test('users: several roles, one has expired → the sentence counts only those
   const expired = user('operator', '2025-12-31')
   t.equal(
     usersSentence([user('writer'), expired, user('admin'), user('writer', '2027-01-01')], nowMs),
-    '1 admin and 2 writers have access. That of 1 user has expired.'
+    '1 admin and 2 writers have access. Access has expired for 1 user.'
   )
   t.equal(usersSentence([user('reader')], nowMs), '1 reader has access.')
-  t.equal(usersSentence([expired], nowMs), 'No user has access. That of 1 user has expired.')
+  t.equal(usersSentence([expired], nowMs), 'No user has access. Access has expired for 1 user.')
 })
 
 t.test('grants: empty lines, spaces, colons in a prefix, no bucket → one grant a line, and none is dropped', async t => {

@@ -16,8 +16,8 @@ t.test('a change of a plan → what happens, in words', async t => {
   t.equal(changeWords({ change: 'leave', host: 'a' }), 'a leaves')
   t.equal(changeWords({ change: 'weight', host: 'a', weight: 2 }), 'a gets the weight 2')
   t.equal(changeWords({ change: 'replace', host: 'd', replaces: 'a\u202e' }), 'd replaces a\\u{202e}')
-  t.match(marginWords(-1), /cannot be read or written/)
-  t.match(marginWords(0), /not if another host fails/)
+  t.match(marginWords(-1), /unavailable for reads and writes/)
+  t.match(marginWords(0), /unless another host fails/)
   t.match(marginWords(2), /even if 2 other hosts fail/)
 })
 
