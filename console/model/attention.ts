@@ -11,7 +11,7 @@ import { outlookFindings } from '../../ops/findings/outlook-findings.ts'
 import { reasonRows } from '../../ops/findings/reason-rows.ts'
 import { pauseHeadline } from '../../ops/groups/pause-words.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
-import { healingWords } from './plan-words.ts'
+import { healingWords, lockedPlanWords } from './plan-words.ts'
 import { counted } from './text.ts'
 
 export type Level = 'good' | 'warn' | 'bad'
@@ -384,7 +384,7 @@ function healingConcerns({ healing }: ClusterShown): Concern[] {
   ]
 }
 
-function planConcerns({ plan }: ClusterShown): Concern[] {
+function planConcerns({ hosts, plan }: ClusterShown): Concern[] {
   if (plan === null || plan.state === 'under way') return []
   const isStaged = plan.state === 'staged'
   return [
@@ -394,7 +394,9 @@ function planConcerns({ plan }: ClusterShown): Concern[] {
       title: `A plan of ${counted(plan.changes.length, 'change')} is ${isStaged ? 'staged' : 'paused'}`,
       since: undefined,
       cause: isStaged ? 'Nothing has moved yet.' : 'No data moves until it is resumed.',
-      next: isStaged ? 'Check that the disks have enough free space for it, then commit or abort it.' : 'Resume or abort it.',
+      next:
+        lockedPlanWords({ hosts, plan }) ??
+        (isStaged ? 'Check that the disks have enough free space for it, then commit or abort it.' : 'Resume or abort it.'),
       link: ['#/moves', 'Show the plan']
     }
   ]

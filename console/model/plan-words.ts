@@ -48,6 +48,14 @@ export function joinWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>,
   return 'A new host joins as soon as it starts, if the data fits on the disks and the cluster is not configured to make new hosts wait.'
 }
 
+/** Why a plan cannot be changed, and what becomes of it. @returns undefined unless the host that manages it is down */
+export function lockedPlanWords({ hosts, plan }: Pick<ClusterShown, 'hosts' | 'plan'>): string | undefined {
+  if (plan === null || !hosts.some(({ name, state }) => name === plan.keeper && state === 'down')) return undefined
+  const keeper = oneLine(plan.keeper, 64)
+  const restage = plan.by === 'operator' ? ', and you have to stage its remaining changes again' : ''
+  return `${keeper} manages the plan, which cannot be changed or completed until that host is back. If ${keeper} is replaced or removed, the plan is aborted${restage}.`
+}
+
 /** What keeps the change of the ring from ending, or newcomers from beginning theirs, as sentences. */
 export function moveWaits({ hosts, plan, health }: ClusterShown, { moves, blocked_by: blocking }: MovesShown): string[] {
   const hostsWith = (code: string): string[] =>
@@ -57,10 +65,15 @@ export function moveWaits({ hosts, plan, health }: ClusterShown, { moves, blocke
   const down = blocking ?? absentNames(hosts.filter(({ dc, partitions }) => partitions > 0 && joins.some(join => join.dc === dc)))
   const what = joins.length === 0 ? 'The change' : `The join of ${listed(joins.map(({ name }) => name))}`
   const full = moves.length === 0 ? [] : hostsWith('move_lacks_room')
+  // A join outside the plan outlives it.
+  const changes = plan?.state === 'staged' ? [] : (plan?.changes ?? [])
+  const isPlanned = changes.some(({ host }) => joins.length === 0 || joins.some(({ name }) => name === host))
+  const outlook =
+    (isPlanned ? lockedPlanWords({ hosts, plan }) : undefined) ??
+    `It continues once ${down.length === 1 ? 'that host is' : 'those hosts are'} back, replaced or removed.`
   const waits = [
-    down.length > 0 &&
-      `${what} waits for ${listed(down)}, which ${down.length === 1 ? 'is' : 'are'} down. It continues once ${down.length === 1 ? 'that host is' : 'those hosts are'} back, replaced or removed.`,
-    full.length > 0 && `The change waits for free space on ${listed(full)}.`,
+    down.length > 0 && `${what} is waiting for ${listed(down)}, which ${down.length === 1 ? 'is' : 'are'} down. ${outlook}`,
+    full.length > 0 && `The change is waiting for free space on ${listed(full)}.`,
     moves.length > 0 && plan?.state === 'paused' && 'The plan is paused.'
   ]
   return waits.flatMap(text => (text === false ? [] : visible(text)))

@@ -4,7 +4,7 @@ import { zoneCostOf } from '../../ops/cluster/host-remedies.ts'
 import type { MoveShown } from '../../ops/plans/moves.ts'
 import type { ChangeStaged, DiskShown, PlanShown, StepShown } from '../../ops/plans/plan.ts'
 import { lackOfRoomText } from '../../ops/plans/room-text.ts'
-import { changeWords, marginWords } from '../model/plan-words.ts'
+import { changeWords, lockedPlanWords, marginWords } from '../model/plan-words.ts'
 import { movesBetween, reachableHosts } from '../model/ring-layout.ts'
 import { counted, durationText, grouped, visible } from '../model/text.ts'
 import { clusterPath, planPath } from '../paths.ts'
@@ -86,6 +86,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
   const loads = plan.loads.toSorted((one, other) => Math.abs(gainOf(other)) - Math.abs(gainOf(one)))
   const disks = (plan.disks ?? []).toSorted((one, other) => other.used_at_most - one.used_at_most)
   const lack = lackOfRoomText(plan)
+  const locked = lockedPlanWords(cluster)
   const zoneCost = zoneCostOf(
     cluster,
     changes.flatMap(({ change, host }) => (change === 'leave' ? host : []))
@@ -101,8 +102,11 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
             : ''}
         <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
+      {locked !== undefined && <p class="failure">{locked}</p>}
       {lack !== undefined && (
-        <p class="failure">There is not enough disk space: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.</p>
+        <p class="failure">
+          There is not enough disk space: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.
+        </p>
       )}
       {zoneCost !== undefined && <p class="failure">This plan {visible(zoneCost)}.</p>}
       {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
@@ -190,7 +194,9 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
             {amountWords(plan)} {marginWords(margin)}
           </p>
           {lack !== undefined && (
-            <p class="failure">According to the estimate, {visible(lack)}. New values may then be refused until you abort the plan.</p>
+            <p class="failure">
+              According to the estimate, {visible(lack)}. New values may then be refused until you abort the plan.
+            </p>
           )}
           {plan.warning !== undefined && <p class="failure">{visible(plan.warning)}.</p>}
         </ConfirmButton>

@@ -36,6 +36,15 @@ t.test('the first sentence: each state of a cluster → what it means for reques
   for (const [cluster, level, sentence] of sentences) fits(t, healthOf(cluster, []), { level, sentence })
 })
 
+t.test('a plan is staged or paused, and the host that manages it is down → no advice to commit, resume or abort it', async t => {
+  const nextOf = (state: string, keeper: string) =>
+    healthOf(clusterOf(['up', 'down'], [], { state, keeper, by: 'operator', changes: [{}] }), []).concerns[0]!.next
+  for (const state of ['staged', 'paused']) {
+    t.match(nextOf(state, 'host-2'), /^host-2 manages the plan, which cannot be changed or completed until that host is back/)
+    t.match(nextOf(state, 'host-1'), /or abort it\.$/)
+  }
+})
+
 t.test('an actor keeps crashing → a concern that names it, and leads to the actors of its host', async t => {
   const detail = 'host-2: actor data-0.eraser keeps crashing: Error: no'
   const { concerns } = healthOf(clusterOf(['up', 'up'], [{ code: 'actor_crashing', host: 'host-2', detail }]), [])

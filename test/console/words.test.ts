@@ -73,12 +73,35 @@ t.test('a change cannot end → what it waits for', async t => {
   const waitsOf = (reasons: readonly object[], moving: object = {}, plan: object | null = null) =>
     moveWaits({ hosts, plan, health: { reasons } } as unknown as ClusterShown, { moves, bytes: 0, ...moving })
   const blocked = (host: string) => [{ code: 'join_blocked', host }]
-  fits(t, waitsOf(blocked('new'), { blocked_by: ['a'] }), [/^The join of new waits for a, which is down/])
-  fits(t, waitsOf(blocked('new')), [/^The join of new waits for a,/])
-  fits(t, waitsOf([], { blocked_by: ['a', 'b'] }), [/^The change waits for a and b, which are down/])
-  t.same(waitsOf([{ code: 'move_lacks_room', host: 'new' }]), ['The change waits for free space on new.'])
-  t.same(waitsOf([], {}, { state: 'paused' }), ['The plan is paused.'])
+  fits(t, waitsOf(blocked('new'), { blocked_by: ['a'] }), [/^The join of new is waiting for a, which is down/])
+  fits(t, waitsOf(blocked('new')), [/^The join of new is waiting for a,/])
+  fits(t, waitsOf([], { blocked_by: ['a', 'b'] }), [/^The change is waiting for a and b, which are down/])
+  t.same(waitsOf([{ code: 'move_lacks_room', host: 'new' }]), ['The change is waiting for free space on new.'])
+  t.same(waitsOf([], {}, { state: 'paused', changes: [] }), ['The plan is paused.'])
   t.same([waitsOf([]), waitsOf(blocked('spare'), { moves: [] })], [[], []])
+})
+
+t.test('the host that manages the plan is down → no promise that the plan continues after its removal', async t => {
+  const hosts = [
+    { name: 'a', state: 'down', partitions: 9 },
+    { name: 'b', state: 'up', partitions: 9 },
+    { name: 'new', state: 'joining', partitions: 0 }
+  ]
+  const waitsOf = (differences: object, reasons: readonly object[] = [{ code: 'join_blocked', host: 'new' }]) => {
+    const plan = { keeper: 'a', by: 'operator', state: 'under way', changes: [{ change: 'join', host: 'new' }], ...differences }
+    const moving = { moves: [{ partition: 0, host: 'new', copied: false }], bytes: 0, blocked_by: ['a'] }
+    return moveWaits({ hosts, plan, health: { reasons } } as unknown as ClusterShown, moving)
+  }
+  t.same(waitsOf({}), [
+    'The join of new is waiting for a, which is down. a manages the plan, which cannot be changed or completed until that host is back. If a is replaced or removed, the plan is aborted, and you have to stage its remaining changes again.'
+  ])
+  const weight = { changes: [{ change: 'weight', host: 'b' }] }
+  fits(t, waitsOf(weight, []), [/^The change is waiting for a, which is down\. a manages the plan/])
+  fits(t, waitsOf({ by: 'autoscaler' }), [/the plan is aborted\.$/])
+  const continues = [/which is down\. It continues once that host is back, replaced or removed\.$/]
+  fits(t, waitsOf({ keeper: 'b' }), continues, 'another host manages it')
+  fits(t, waitsOf(weight), continues, 'the join is not part of the plan')
+  fits(t, waitsOf({ ...weight, state: 'staged' }, []), continues, 'the plan has not begun')
 })
 
 t.test('a successor waits or takes over → its sentence, and the joins that come after it', async t => {
