@@ -7,7 +7,7 @@ const introduction = `# Admin operations
 
 <!-- Generated from ops/operations.ts by: node build/ops/admin-document.js -->
 
-This is the reference of all admin requests, for operators who manage a cluster from a program.
+This is the reference for all admin requests, for operators who manage a cluster from a program.
 
 \`\`\`sh
 nats request carillon.admin.explain '{"bucket":"users","key":"alice"}'   # or store.admin('explain', {…}) in TypeScript
@@ -25,13 +25,14 @@ curl http://HOST:PORT/api/v1/explain/users/alice
   - \`group\` needs an operator with a grant for the keys that the group follows.
 - **!** marks a change. After a timeout, check whether it was carried out before you repeat it. **=** marks a change that may be
   repeated. All changes but \`clear\` and \`restore-piece\` are audited.
-- **Long lists**: a reply over NATS holds almost 1 MiB, and a larger one is refused as \`too_large\`.
-  - \`buckets\`, \`groups\`, \`users\` and \`moves\` return one page if you pass an empty \`cursor\`. Pass each reply's \`cursor\` on until it
-    is null. Without a cursor they return the whole list; commands and \`store.admin\` then join the pages if they have to.
-  - \`locks\` always returns a page, with a \`cursor\` while there are \`more\`.
+- **Long lists**: a reply over NATS is limited to just under 1 MiB, and a larger one is refused as \`too_large\`.
+  - \`buckets\`, \`groups\`, \`users\` and \`moves\` return one page if you pass an empty \`cursor\`. Repeat the request with the
+    \`cursor\` of each reply until it is null. Without a cursor, they return the whole list. If that is too large, commands and
+    \`store.admin\` fetch it in pages automatically.
+  - \`locks\` always returns a page, with a \`cursor\` as long as \`more\` is set.
   - \`log\` and \`audit\` set \`more\` if they left out older entries. Ask for those with \`until\`.
-- \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer. A key that
-  is not text is in \`key_base64\`.
+- Set \`host\` to query another host. A host that has \`reached: false\` or is listed in \`silent\` did not answer. A key that is not
+  text is in \`key_base64\`.
 
 | request | HTTP | right | purpose |
 |---|---|---|---|

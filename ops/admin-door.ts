@@ -128,7 +128,7 @@ export class AdminDoor {
           reply,
           fault(
             'too_large',
-            `the reply is ${size} bytes, over the limit of ${replyBytesMax} for one message: request less or in pages, or use HTTP`,
+            `the reply is ${size} bytes, over the limit of ${replyBytesMax} for one message: request less data, request it in pages, or use HTTP`,
             {
               limit: replyBytesMax,
               size

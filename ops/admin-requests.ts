@@ -62,7 +62,7 @@ async function resultOf(
   const operation = requests.get(name)
   if (operation === undefined) {
     const known = [...requests.keys()].join(', ')
-    throw errorOf(fault('not_found', `there is no request ${JSON.stringify(name.slice(0, 64))}: there are ${known}`))
+    throw errorOf(fault('not_found', `there is no request ${JSON.stringify(name.slice(0, 64))}: expected one of ${known}`))
   }
   const { right, parameters, audit, checksMembers, handle } = operation
   const body = membersOf(payload)

@@ -25,7 +25,7 @@ import type { Reply, Schema } from './schema.ts'
 
 const noCertificate = fault(
   'bad_request',
-  'this connection has shown no certificate of a user: create one with carillon certificates DIR --user NAME'
+  'this connection did not present a user certificate: create one with carillon certificates DIR --user NAME'
 )
 
 /** Exchanges a client certificate for a token. */

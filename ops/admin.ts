@@ -183,7 +183,7 @@ export class Admin {
     throw errorOf(
       fault(
         'not_found',
-        `there is no host ${named}: there are ${known
+        `there is no host ${named}: the hosts are ${known
           .map(one => one.name)
           .sort()
           .join(', ')}`

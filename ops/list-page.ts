@@ -5,7 +5,7 @@ import { schema } from './schema.ts'
 const pageBytesMax = 768 * 1024
 
 export const nextCursor = schema.orNull(
-  schema.text('Only if the request has a cursor: that of the next page, or null at the end')
+  schema.text('The cursor of the next page, or null at the end; only present if the request has a cursor')
 )
 
 /** The member that a reply has if its request has a cursor. */
@@ -46,5 +46,5 @@ export function cursorAfter(name: string): string {
 export function nameInCursor(cursor: string): string {
   const name = Buffer.from(cursor, 'base64url').toString().slice(1)
   if (cursor === '' || cursorAfter(name) === cursor) return name
-  throw badRequest('the cursor is not valid: pass that of the last reply, or an empty one for the first page')
+  throw badRequest('the cursor is not valid: pass the cursor of the last reply, or an empty one for the first page')
 }

@@ -114,7 +114,9 @@ export const parameter = Object.freeze({
   })
 })
 
-export const pageCursor = parameter.text('Returns one page only: empty for the first, then the cursor of the last reply')
+export const pageCursor = parameter.text(
+  'Returns one page at a time. Pass an empty cursor first, and then the cursor of the last reply'
+)
 
 /** The same parameter with another schema. Clients are generated from OpenAPI, so a type that was published has to stay. */
 export function describedAs<P extends Parameter>(described: Schema, other: P): P {
@@ -131,4 +133,4 @@ export function takingNumbers<P extends Parameters>(parameters: P): P {
 }
 
 /** The override of every change that moves data. */
-export const ignoreRoom = parameter.flag('Begin even if the disks are expected to lack room for the change')
+export const ignoreRoom = parameter.flag('Skip the disk space check, and start even if the data is not expected to fit')

@@ -16,7 +16,7 @@ const host = parameter.host()
 const actor = parameter.requiredText('NAME as in the tree, or THREAD.NAME if several threads have an actor of that name')
 const named = { host: text(), actor: text('THREAD.NAME') }
 
-const watched = json('What the watch has seen', {
+const watched = json('The messages observed by the watch', {
   ...named,
   state: choice(['running', 'done']),
   left_ms: whole(),
@@ -36,7 +36,7 @@ const watched = json('What the watch has seen', {
   ),
   kinds: objects(
     { kind: text(), messages: whole(), bytes: whole(), took_ms: number(), slowest_ms: number() },
-    'All messages by kind; those that took most time first'
+    'All messages by kind; sorted by total time, longest first'
   )
 })
 
@@ -54,7 +54,7 @@ const recording = json('The recording', {
   left_ms: whole(),
   bytes: whole('Recorded so far'),
   actors: texts('THREAD.NAME of each recorded actor'),
-  ended: text('Why it has ended'),
+  ended: text('Why the recording ended'),
   file_bytes: whole()
 })
 
@@ -77,13 +77,13 @@ export const actorOperations = {
     right: 'operator',
     effect: 'reads',
     parameters: { host, actor },
-    reply: json('The actor, with the members that it has in the tree', {
+    reply: json('The actor, with the same members as in the tree', {
       ...named,
       name: text(),
       kind: text(),
       thread: text(),
       state: text(),
-      contents: any('A part of what it holds in memory. Values of users are shown by their size'),
+      contents: any('Part of its in-memory state. For user data, only the size is shown'),
       crashes: objects()
     }),
     errors: [400, 404],
@@ -91,7 +91,7 @@ export const actorOperations = {
   }),
   'actor-watch': operation({
     summary: 'Watch the messages that an actor handles, for a limited time',
-    notes: 'An actor has one watch at a time, and a thread at most eight.',
+    notes: 'An actor can have only one watch at a time, and a thread at most eight.',
     route: 'POST /api/v1/actors/:actor/watch',
     right: 'operator',
     effect: 'changes',
@@ -99,14 +99,19 @@ export const actorOperations = {
       host,
       actor,
       seconds: parameter.whole(1, limits.watchSecondsMax, watchDefaults.seconds),
-      messages: parameter.whole(0, limits.watchedMessagesMax, watchDefaults.messages, 'Messages to list; all are counted by kind')
+      messages: parameter.whole(
+        0,
+        limits.watchedMessagesMax,
+        watchDefaults.messages,
+        'Number of messages to list; all messages are counted by kind'
+      )
     },
     reply: { ...watched, status: 202 },
     errors: [400, 404, 409],
     handle: (admin, { seconds, messages, ...place }) => admin.actor.watch(place, { what: 'watch', seconds, messages })
   }),
   'actor-watched': operation({
-    summary: 'What the last watch of an actor has seen; kept for a minute',
+    summary: 'The result of an actor’s last watch, which is kept for a minute',
     notes: 'A reply lists at most 200 messages: continue with `after`.',
     route: 'GET /api/v1/actors/:actor/watch',
     right: 'operator',
@@ -115,7 +120,7 @@ export const actorOperations = {
       host,
       actor,
       after: describedAs(
-        whole('List only messages after the one of this number'),
+        whole('List only messages after the one with this number'),
         parameter.whole(0, limits.watchedMessagesMax, 0)
       )
     },
@@ -124,7 +129,7 @@ export const actorOperations = {
     handle: (admin, { after, ...place }) => admin.actor.watch(place, { what: 'read-watch', after })
   }),
   'actor-restart': operation({
-    summary: 'Restart an actor, with those that depend on it',
+    summary: 'Restart an actor and the actors that depend on it',
     notes: 'It waits at most 5 seconds for work in progress.',
     route: 'POST /api/v1/actors/:actor/restart',
     right: 'operator',
@@ -135,7 +140,7 @@ export const actorOperations = {
     handle: (admin, place) => admin.actor.change(place, { what: 'restart' })
   }),
   'actor-suspend': operation({
-    summary: 'Suspend an actor for a limited time: its messages wait, up to the limit of its mailbox',
+    summary: 'Suspend an actor for a limited time: its messages are queued until its mailbox is full',
     notes: '`gossip-agent` and `main.host` cannot be suspended.',
     route: 'POST /api/v1/actors/:actor/suspension',
     right: 'operator',
@@ -144,7 +149,7 @@ export const actorOperations = {
       host,
       actor,
       seconds: parameter.whole(1, limits.suspensionSecondsMax, suspensionSeconds),
-      force: parameter.flag('Although others depend on the actor')
+      force: parameter.flag('Suspend the actor even if others depend on it')
     },
     reply: changed,
     errors: [400, 404, 503],
@@ -161,7 +166,8 @@ export const actorOperations = {
     handle: (admin, place) => admin.actor.change(place, { what: 'resume' })
   }),
   'recording-begin': operation({
-    summary: 'Record what actors of a host receive, to replay it. They restart at the beginning and at the end',
+    summary:
+      'Record the messages that actors of a host receive, for replay. The actors restart when the recording starts and when it ends',
     notes: 'A host runs one recording at a time, and keeps it in memory.',
     route: 'POST /api/v1/recording',
     right: 'data',
@@ -192,7 +198,7 @@ export const actorOperations = {
     route: 'DELETE /api/v1/recording',
     right: 'data',
     effect: 'changes',
-    parameters: { host, discard: parameter.flag('Also forget it; otherwise it is kept for ten minutes') },
+    parameters: { host, discard: parameter.flag('Also delete it; otherwise it is kept for ten minutes') },
     reply: recording,
     errors: [404],
     handle: (admin, { host, discard }) => admin.recordings.end(host, discard)

@@ -30,9 +30,7 @@ export class RecordingAdmin {
   async begin(host: string, seconds: number, bytesMax: number, actors: string): Promise<RecordingShown> {
     const names = actors.split(',').filter(name => name !== '')
     if (names.length > namesMax)
-      throw badRequest(
-        `${names.length} actors are named, over the limit of ${namesMax}: use a * for the rest of a name, as in vnode-*`
-      )
+      throw badRequest(`${names.length} actors are named, over the limit of ${namesMax}: use a wildcard, as in vnode-*`)
     return this.#state(host, { kind: 'begin-recording', seconds, actors: names, bytesMax }, beginMsMax)
   }
 

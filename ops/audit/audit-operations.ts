@@ -13,7 +13,7 @@ export const auditEntriesDefault = 100
 
 export const auditOperations = {
   audit: operation({
-    summary: 'What operators did, and who was refused, on all hosts, newest first',
+    summary: 'Operator actions and refused credentials on all hosts, newest first',
     route: 'GET /api/v1/audit',
     right: 'operator',
     effect: 'reads',
@@ -22,22 +22,22 @@ export const auditOperations = {
       since: parameter.text('Age of the oldest entry: a duration such as 10m, or a time in ISO 8601'),
       until: parameter.text('Age of the newest entry'),
       kind: parameter.choice(auditKinds, ''),
-      text: parameter.text('Text that the entry contains, in any case'),
+      text: parameter.text('Text that the entry contains, ignoring case'),
       limit: parameter.whole(1, limits.auditEntriesShownMax, auditEntriesDefault)
     }),
     reply: json('Entries', {
       entries: objects({
         at: text(),
-        host: text('The host at whose door it happened'),
+        host: text('The host that received the request'),
         kind: choice(auditKinds),
         door: text(),
         act: text('What was asked for'),
         arguments: object(),
         outcome: text('`done`, or the code of the error'),
-        address: orNull(text('Address of the client, if the door knows it')),
+        address: orNull(text('Address of the client, if it is known')),
         identity: choice(['token', 'certificate', 'none']),
         user: orNull(text()),
-        count: whole('Equal entries that this one stands for'),
+        count: whole('Number of identical entries that this one represents'),
         first: text('Time of the first of them')
       }),
       more: flag('Whether older entries were left out'),
@@ -51,7 +51,7 @@ export const auditOperations = {
     }
   }),
   'audit-check': operation({
-    summary: 'Whether the files of the audit were changed',
+    summary: 'Check whether the audit files have been modified',
     route: 'GET /api/v1/audit/check',
     right: 'operator',
     effect: 'reads',

@@ -55,11 +55,11 @@ export class HostAudit {
     const { data, clock, metrics } = options
     const newState = (kind: AuditKind, name: string): KindState => ({
       files: new AuditFiles(join(data, 'audit'), name),
-      noted: metrics.counter('audit_entries_total', 'Acts of operators, and refused credentials', { kind }),
+      noted: metrics.counter('audit_entries_total', 'Operator actions and refused credentials', { kind }),
       waiting: []
     })
     this.#kinds = { act: newState('act', 'acts'), refusal: newState('refusal', 'refusals') }
-    this.#lost = metrics.counter('audit_entries_lost_total', 'Entries of the audit that could not be written')
+    this.#lost = metrics.counter('audit_entries_lost_total', 'Audit log entries that could not be written')
     this.trail = new AuditTrail(clock, note => this.note(note))
   }
 
@@ -134,7 +134,7 @@ export class HostAudit {
       this.#lost.add(entries.length + later.length - state.waiting.length)
       this.#options.log.error(
         { error: errorText(errorOf(error)) },
-        'the audit cannot be written: its latest entries wait in memory'
+        'the audit log cannot be written: its latest entries are being held in memory'
       )
     }
   }

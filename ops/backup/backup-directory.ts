@@ -49,7 +49,9 @@ export class BackupDirectory {
     for (const name of ['cuts', 'segments', 'unfinished']) {
       await mkdir(join(this.path, name), { recursive: true, mode: directoryMode }).catch(error => {
         if ((error as NodeJS.ErrnoException).code !== 'ENOTDIR') throw error
-        throw new BadManifest(`${this.path} is a file, or below one: name a directory, which is created if missing`)
+        throw new BadManifest(
+          `${this.path} is a file, or its path goes through a file: specify a directory, which is created if it does not exist`
+        )
       })
       // Earlier releases left them readable for all. This fails on file systems without permissions, such as object stores.
       await chmod(join(this.path, name), directoryMode).catch(() => {})
@@ -73,7 +75,7 @@ export class BackupDirectory {
     const wanted = id ?? cuts.at(-1)
     if (wanted === undefined) throw new BadManifest(`${this.path} contains no complete backup: create one with carillon backup`)
     if (!cuts.includes(wanted)) {
-      const there = cuts.length === 0 ? 'there is none' : `there are ${cuts.slice(-10).join(', ')}`
+      const there = cuts.length === 0 ? 'it has no backups' : `it has ${cuts.slice(-10).join(', ')}`
       throw new BadManifest(`there is no backup ${JSON.stringify(wanted.slice(0, 64))} in ${this.path}: ${there}`)
     }
     const bytes = await readFile(this.cutPath(wanted))

@@ -9,7 +9,7 @@ const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checks
 export const backupOperations = {
   'backup-begin': operation({
     ...backup,
-    summary: 'Begin `carillon backup`, which also sends the next eight',
+    summary: 'Begin a backup. `carillon backup` sends this request and the next eight',
     // It exports all data.
     audit: 'always',
     handle: admin => admin.backup.begin()
@@ -42,7 +42,7 @@ export const backupOperations = {
   }),
   'backup-end': operation({
     ...backup,
-    summary: 'Record the time of a good backup',
+    summary: 'Record the time of a successful backup',
     effect: 'idempotent',
     handle: (admin, _, { body }) => admin.backup.end(body)
   }),
@@ -54,7 +54,7 @@ export const backupOperations = {
   }),
   'restore-open': operation({
     ...restore,
-    summary: 'Open partitions for `carillon restore`, which also sends the next seven',
+    summary: 'Open partitions for a restore. `carillon restore` sends this request and the next seven',
     handle: (admin, _, { body }) => admin.backup.openRestore(body)
   }),
   'restore-history': operation({
@@ -65,7 +65,7 @@ export const backupOperations = {
   }),
   'restore-piece': operation({
     ...restore,
-    summary: 'Keep a piece of a large record for one of the next two',
+    summary: 'Upload a piece of a large record for one of the next two requests',
     audit: 'never',
     handle: (admin, _, { body }) => admin.backup.keepPiece(body)
   }),

@@ -255,7 +255,7 @@ export class BackupAdmin {
       const theirs = await answered(this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, describeMs))
       if (theirs !== undefined && isOwnerIn(theirs, name)) return theirs
     }
-    throw errorOf(fault('unavailable', `${this.#host} reaches no host of the ring: try again, or use another host`))
+    throw errorOf(fault('unavailable', `${this.#host} cannot reach any host of the ring: try again, or use another host`))
   }
 
   /** @throws {StoreError} unavailable: the partition has other owners than when it was opened */
@@ -270,7 +270,7 @@ export class BackupAdmin {
     const described = await this.#describedByOwner()
     const beyond = partitions.find(partition => partition >= described.view.partitions)
     if (beyond === undefined) return described
-    throw badRequest(`there is no partition ${beyond}: the cluster has ${described.view.partitions}, from 0`)
+    throw badRequest(`there is no partition ${beyond}: the cluster has ${described.view.partitions}, numbered from 0`)
   }
 }
 
@@ -314,7 +314,7 @@ function wordsOf(request: Members, name: string): readonly number[] | undefined 
   if (request[name] === undefined) return undefined
   const words = decodeWords(Buffer.from(stringOf(request, name), 'base64'))
   if (words.every(word => word < nodesEnd)) return words
-  throw badRequest(`"${name}" names a node that does not exist: use one of the partition's tree`)
+  throw badRequest(`"${name}" names a node that does not exist: use a node of the partition's tree`)
 }
 
 /** One past the last leaf of the deepest tree. */

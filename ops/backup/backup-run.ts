@@ -59,7 +59,7 @@ export class BackupDiskFull extends Error {
 
   constructor(code: string, { path, unfinished }: BackupDirectory, { done, partitions }: BackupFigures, cause: unknown) {
     const what = `the disk of ${path} is ${code === 'EDQUOT' ? 'over its quota' : 'full'} after ${done} of ${partitions} partitions`
-    const remedy = `free space there and run it again${done === 0 ? '' : ' with --resume'}, or empty ${unfinished} and run carillon backup prune`
+    const remedy = `free up space there and run it again${done === 0 ? '' : ' with --resume'}, or empty ${unfinished} and run carillon backup prune`
     super(`${what}, so this backup is incomplete; earlier ones are intact: ${remedy}`, { cause })
     this.name = 'BackupDiskFull'
     this.code = code
@@ -113,7 +113,7 @@ export class BackupRun {
     const wantsUsers = bucket === undefined && this.#options.withUsers === true
     const users = wantsUsers ? await this.#retried(() => this.#requests.users(), signal) : undefined
     if (wantsUsers && users === undefined)
-      this.#say('warning: the backup will have no users, because a host runs an earlier release')
+      this.#say('warning: the backup will not include users, because a host runs an earlier release')
     const groups = await this.#groups(signal)
     const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
@@ -159,7 +159,7 @@ export class BackupRun {
     await own.remove()
     for (const dc of awayDuring(cut))
       this.#say(
-        `warning: hosts of the datacenter ${printable(dc)} do not answer, so the backup may lack writes that were made there`
+        `warning: hosts of the datacenter ${printable(dc)} are not answering, so the backup may be missing writes that were made there`
       )
     // The cluster may have lost data while a backup was interrupted.
     if (!isResumed && !(await this.#requests.leaveReceipt(cut)))
@@ -190,7 +190,7 @@ export class BackupRun {
       return groups.filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
     } catch (error) {
       if (!isTemporaryError(error)) throw error
-      this.#say(`warning: the backup will have no consumer groups: ${error.message}`)
+      this.#say(`warning: the backup will not include consumer groups: ${error.message}`)
       return []
     }
   }
@@ -273,7 +273,7 @@ export class BackupRun {
         : head.bucket !== (this.#options.bucket ?? null)
           ? `covers ${head.bucket === null ? 'all buckets' : `bucket ${head.bucket}`}`
           : head.classes !== classesHash(classesOfCut(begun))
-            ? 'began before the n of a bucket was changed'
+            ? 'began before a bucket’s n was changed'
             : undefined
     if (wrong === undefined) {
       this.#say(`continuing backup ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)

@@ -15,7 +15,7 @@ export async function nextCutId(directory: BackupDirectory, beganMs: number, say
   const lastMs = Date.parse(last.replace(/^(....)(..)(..)T(..)(..)(..)Z.*/, '$1-$2-$3T$4:$5:$6Z'))
   if (Number.isNaN(lastMs)) return id
   if (lastMs > beganMs + skewMsMax)
-    say(`warning: the id of backup ${last} is ahead of this clock, so the new backup gets a later one`)
+    say(`warning: the id of backup ${last} is ahead of this machine’s clock, so the new backup gets an even later id`)
   return cutIdOf(lastMs + 1_000 + (beganMs % 1_000))
 }
 
@@ -54,20 +54,20 @@ export async function chooseCut(
   const cut = await directory.manifest(fitting[0]?.id)
   if (fitting.length === 0) warnings.length = 0
   if (isFromFuture(cut, nowMs)) {
-    const doubt = `backup ${cut.id} began in the future by this clock, so it may not be the latest: choose one with --cut`
+    const doubt = `backup ${cut.id} has a start time that is ahead of this machine’s clock, so it may not be the latest: choose one with --cut`
     if (isMirror && fitting.length > 1) throw new WorkFailure(doubt)
     warnings.push(doubt)
   }
   const foreign = fitting.find(({ cluster_id }) => cluster_id !== cut.cluster_id)
   if (foreign !== undefined) {
-    const doubt = `the directory also has backups of another cluster: for its latest, give --cut ${foreign.id}`
+    const doubt = `the directory also contains backups of another cluster: to use that cluster’s latest backup, pass --cut ${foreign.id}`
     // A cluster that has lost all its disks comes back as a new, empty one, and its timer goes on making cuts.
     if (isMirror || cut.parts.every(({ records }) => records === 0))
-      throw new WorkFailure(`${doubt}; for the latest of all, give --cut ${cut.id}`)
+      throw new WorkFailure(`${doubt}; to use the most recent backup in the directory, pass --cut ${cut.id}`)
     warnings.push(doubt)
   }
   const complete = fitting.find(({ cluster_id, isPartial }) => cluster_id === cut.cluster_id && !isPartial)
   if (cut.isPartial && complete !== undefined)
-    warnings.push(`for the latest backup that is not partial, give --cut ${complete.id}`)
+    warnings.push(`to use the latest backup that is not partial, pass --cut ${complete.id}`)
   return { cut, warnings }
 }

@@ -126,7 +126,12 @@ export class CutRequests {
     }
     const reply = shaped<PageReply>(await this.#cluster.admin('backup-page', request, requestMs), 'pairs', 'backup-page')
     if (wanted.owing.length > 0 && !('owing' in reply))
-      throw errorOf(fault('unavailable', 'a host of an earlier release cannot read what other datacenters owe: upgrade it'))
+      throw errorOf(
+        fault(
+          'unavailable',
+          'a host runs a release that cannot read the writes that other datacenters have not delivered yet: upgrade it'
+        )
+      )
     const framed = reply.frame === undefined ? [] : decodeParcel(reply.frame)
     if (framed === undefined) throw errorOf(damagedParcel)
     const pairs = framed.map(({ key, siblings }): PartRecord => ({ key, record: siblings }))
@@ -193,7 +198,7 @@ export class CutRequests {
       const reply = await this.#change('restore-users', request).catch(unlessUnknown)
       if (reply === undefined)
         throw new WorkFailure(
-          'the backup has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
+          'the backup has users, but a host runs a release that cannot restore them: upgrade it, or pass --no-users'
         )
       const outcomes = shaped<UsersRestored>(reply, 'restored', 'restore-users')
       for (const outcome of Object.keys(all) as (keyof UsersRestored)[]) all[outcome].push(...outcomes[outcome])
@@ -266,7 +271,8 @@ export class CutRequests {
     }
     const name = terms.isMirror ? 'restore-mirror' : 'restore-records'
     const answer = await this.#change(name, request).catch(unlessUnknown)
-    if (answer === undefined) throw new WorkFailure(`a host runs a release that has no ${name}: upgrade all hosts first`)
+    if (answer === undefined)
+      throw new WorkFailure(`a host runs a release that does not support ${name}: upgrade all hosts first`)
     const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean, RestoreRefusal?])[] }>(
       answer,
       'outcomes',
@@ -299,7 +305,10 @@ function unlessUnknown(error: unknown): undefined {
 function withoutPieces(error: unknown): never {
   unlessUnknown(error)
   throw errorOf(
-    fault('unavailable', `hosts of 0.4.0 or older transfer no record over ${limits.backupRecordBytesMax} bytes: upgrade them`)
+    fault(
+      'unavailable',
+      `hosts that run 0.4.0 or older cannot transfer records larger than ${limits.backupRecordBytesMax} bytes: upgrade them`
+    )
   )
 }
 

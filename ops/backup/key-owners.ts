@@ -124,7 +124,7 @@ export class KeyOwners {
       ? storeOwing(this.#core, this.#view, hosts, this.#partition, message, askMs)
       : this.#ask(hosts, message))
     if (replies.some(reply => reply?.kind === 'obsolete' || (reply?.kind === 'stored' && reply.purged !== undefined)))
-      throw errorOf(fault('unavailable', 'an owner has purged tombstones meanwhile: try again'))
+      throw errorOf(fault('unavailable', 'an owner purged tombstones in the meantime: try again'))
     return replies
   }
 

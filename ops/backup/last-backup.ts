@@ -6,7 +6,7 @@ import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { replaceFileLater } from '../../storage/directory/durable-file.ts'
 
 /**
- * When the last good backup that this host heard of began. The file `last-backup` in the data directory keeps the time over a
+ * When the last successful backup that this host heard of began. The file `last-backup` in the data directory keeps the time over a
  * restart. A host that was away has an earlier time, so alerts take the latest of all hosts.
  */
 export class LastBackup {
@@ -25,7 +25,7 @@ export class LastBackup {
     } catch {
       // Without the file, no backup is known.
     }
-    const help = 'When the last good backup of all buckets began, in seconds since 1970; 0 if this host knows of none'
+    const help = 'When the last successful backup of all buckets began, in seconds since 1970; 0 if this host knows of none'
     metrics.observe('backup_last_success_timestamp_seconds', help, () => this.#beganMs / 1_000)
   }
 

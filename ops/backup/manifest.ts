@@ -98,7 +98,8 @@ export function decodeManifest(text: string, path: string): Manifest {
   const { format, sha256, cut } = membersOf(file)
   if (format !== 'carillon-backup') throw bad('is not the manifest of a backup')
   const { version } = membersOf(cut)
-  if (version !== 1) throw bad(`has version ${String(version)}, but this command supports 1: use the one that wrote it`)
+  if (version !== 1)
+    throw bad(`has version ${String(version)}, but this command supports 1: use the release of Carillon that wrote it`)
   if (sha256 !== digestOfText(JSON.stringify(cut))) throw bad('is damaged: its checksum does not match')
   if (!isManifest(cut)) throw bad('is not the manifest of a backup: members are missing or invalid')
   return cut

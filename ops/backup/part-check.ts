@@ -97,7 +97,7 @@ class PartCheckRun {
       }
       if (this.#damages.length === before && digest.digest('hex') !== hash) say('its content does not match the hash in its name')
       if (this.#damages.length === before && count !== entries)
-        say(`it has ${count} entries, the manifest says ${entries} (${bytes} bytes)`)
+        say(`it has ${count} entries, but the manifest says ${entries} (${bytes} bytes)`)
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException
       if (error instanceof DamagedSegment) say(error.message)
@@ -125,7 +125,7 @@ class PartCheckRun {
       }
     }
     this.#records += records
-    if (records !== part.records) say(`it has ${records} records, the manifest says ${part.records}`)
+    if (records !== part.records) say(`it has ${records} records, but the manifest says ${part.records}`)
     else if (!areRootsEqual(trees.roots, part.trees)) say('the Merkle root of its records differs from the one in the manifest')
   }
 

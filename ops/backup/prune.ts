@@ -37,7 +37,9 @@ export async function planPrune(directory: BackupDirectory, keep: number, nowMs 
   for (const id of ids.toReversed()) {
     const cut = await directory.manifest(id).catch((error: unknown) => {
       if (!(error instanceof BadManifest)) throw error
-      throw new WorkFailure(`${error.message}. Nothing was deleted: restore that file, or move it away to give up its backup`)
+      throw new WorkFailure(
+        `${error.message}. Nothing was deleted: restore that file, or move it elsewhere to abandon that backup`
+      )
     })
     if (!isFromFuture(cut, nowMs)) latestMs ||= Date.parse(cut.began)
     const series = `${cut.cluster_id} ${cut.bucket ?? ''}`
@@ -56,7 +58,7 @@ export async function planPrune(directory: BackupDirectory, keep: number, nowMs 
   for (const [path, writtenMs] of journals)
     if (!(writtenMs < latestMs))
       throw new WorkFailure(
-        `a backup is running or was interrupted, so nothing was deleted: complete a backup first, or empty ${dirname(path)} if none runs`
+        `a backup is running or was interrupted, so nothing was deleted: complete a backup first, or empty ${dirname(path)} if no backup is running`
       )
   const unused = (await directory.segmentHashes()).filter(hash => !needed.has(hash)).map(hash => directory.segmentPath(hash))
   const files = []
@@ -77,7 +79,7 @@ export async function prune(directory: BackupDirectory, { kept, deleted, files, 
   const remove = async (paths: readonly string[]): Promise<void> => {
     const isWritten = [...(await journalsOf(directory))].some(([path, writtenMs]) => journals.get(path) !== writtenMs)
     if (isWritten || (await directory.cuts()).some(id => !known.has(id)))
-      throw new WorkFailure('a backup has begun meanwhile, so pruning stopped: run it again when the backup is complete')
+      throw new WorkFailure('a backup started in the meantime, so pruning stopped: run it again when the backup is complete')
     await Promise.all(paths.map(path => rm(path, { force: true })))
   }
   await remove(deleted.map(id => directory.cutPath(id)))

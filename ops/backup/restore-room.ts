@@ -9,7 +9,7 @@ import type { RestoredRecord, RestoreOutcome, RestoreRecord } from './restore-ou
 const measureMs = 1_000
 /** Share of the smallest room that may be restored before the next measurement. A record is in the log and in the table. */
 const shareAtOnce = 1 / 8
-const remedy = 'Free space there, delete keys, or add hosts'
+const remedy = 'Free up space there, delete keys, or add hosts'
 const needingRoom: ReadonlySet<RestoreOutcome> = new Set(['new', 'merged', 'minted', 'replaced'])
 
 type Restore = (records: readonly RestoreRecord[], isDry: boolean) => Promise<readonly RestoredRecord[]>

@@ -174,7 +174,12 @@ export class RestoreRun {
       if (this.#options.isMirror !== true) return begun
       const { changing = [] } = begun
       if (changing.length > 0)
-        throw errorOf(fault('unavailable', `the ring is changing for ${changing.join(', ')}: mirror when that is complete`))
+        throw errorOf(
+          fault(
+            'unavailable',
+            `the ring is changing for ${changing.join(', ')}: run the restore with --mirror again once the change is complete`
+          )
+        )
       checkReadable(begun)
       // Earlier releases refuse this instead while the ring changes.
       await this.#requests.open(0)
@@ -371,9 +376,9 @@ function isOutOfRoom({ refusal }: RestoredRecord): boolean {
 /** Why the cut cannot be restored with these options; undefined if it can. */
 export function misfitOf(cut: Manifest, { bucket, isMirror }: RestoreOptions): string | undefined {
   if (cut.bucket !== null && bucket !== undefined && bucket !== cut.bucket)
-    return `backup ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another with --cut`
+    return `backup ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another backup with --cut`
   if (isMirror === true && cut.isPartial)
-    return `backup ${cut.id} is partial, so a mirror would delete keys that it only missed: choose another with --cut, or leave out --mirror`
+    return `backup ${cut.id} is partial, so a mirror would delete keys that are merely missing from the backup: choose another backup with --cut, or leave out --mirror`
   return undefined
 }
 

@@ -9,7 +9,7 @@ export const keyRequestMs = 10_000
 /** The store as one step of a restore uses it. No write or request to a replica outlasts the step. */
 export type StepCore = Pick<StoreCore, 'wallMs' | 'forHost' | 'put' | 'delete' | 'ask'>
 
-const overdue = fault('timeout', 'a step of the restore ran out of time: run the restore again', { outcome: 'refused' })
+const overdue = fault('timeout', 'a step of the restore timed out: run the restore again', { outcome: 'refused' })
 
 /**
  * Runs one step. If its host freezes, the restore completes at another, and programs write again. So the step must not go on

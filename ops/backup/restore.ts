@@ -96,7 +96,12 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
     throw badRequest('some hosts run a release that cannot mirror a backup: upgrade all hosts first')
   const changing = terms.isMirror ? changingHosts(view).map(({ name }) => name) : []
   if (changing.length > 0)
-    throw errorOf(fault('unavailable', `the ring is changing for ${changing.join(', ')}: mirror when that is complete`))
+    throw errorOf(
+      fault(
+        'unavailable',
+        `the ring is changing for ${changing.join(', ')}: run the restore with --mirror again once the change is complete`
+      )
+    )
   for (const [bucket, n] of terms.buckets) {
     const here = chosenProperties(entryOf(table, bucket), defaults).n
     if (here === n) continue
@@ -105,7 +110,9 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
   for (const form of terms.forms) {
     const bucket = form.split(' ', 1)[0]!
     if (formOf(bucket, entryOf(table, bucket)?.properties) === form) continue
-    throw errorOf(fault('unavailable', `bucket ${bucket.slice(0, 64)} has another type or resolver here: try again in a moment`))
+    throw errorOf(
+      fault('unavailable', `bucket ${bucket.slice(0, 64)} has a different type or resolver here: try again in a moment`)
+    )
   }
 }
 
@@ -204,7 +211,7 @@ function checkForeign(view: RingView, record: RestoreRecord): void {
   const host = writerAmong(view, record)?.name
   if (host === undefined) return
   throw badRequest(
-    `key ${JSON.stringify(record.key.slice(0, 80))} was written by a host with the uid of ${host}, in another cluster: make ${host} join again with an empty directory before you restore this backup, or use --mirror`
+    `key ${JSON.stringify(record.key.slice(0, 80))} was written in another cluster, by a host with the same uid as ${host}: make ${host} rejoin with an empty directory before you restore this backup, or use --mirror`
   )
 }
 
@@ -253,7 +260,9 @@ export async function closeRestore(
 ): Promise<readonly string[]> {
   const hosts = id === undefined ? hostsOfAll(view) : view.hosts
   if (id === undefined && wireOfAll(hosts) < wireOfCheckedChanges)
-    throw badRequest('some hosts run a release that closes a restore only by its backup: name that directory, or upgrade them')
+    throw badRequest(
+      'some hosts run a release that needs the backup in order to close a restore: specify the backup directory, or upgrade them'
+    )
   const unreached = new Set<string>()
   const close = async (partition: number, host: HostView): Promise<void> => {
     if (unreached.has(host.name)) return

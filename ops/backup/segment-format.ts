@@ -78,11 +78,12 @@ export function encodeHeader({ isDelta, partition, partitions }: SegmentHeader):
 
 /** @throws {DamagedSegment} */
 export function decodeHeader(bytes: Buffer): SegmentHeader {
-  if (bytes.length < headerBytes) throw new DamagedSegment(`it has ${bytes.length} bytes, fewer than its header`)
+  if (bytes.length < headerBytes)
+    throw new DamagedSegment(`it is only ${bytes.length} bytes long, which is shorter than its header`)
   if (!bytes.subarray(0, magic.length).equals(magic)) throw new DamagedSegment('it is not a segment of a backup')
   if (bytes[6] !== formatVersion)
     throw new DamagedSegment(
-      `its format has version ${bytes[6]}, but this command supports ${formatVersion}: use the one that wrote it`
+      `its format has version ${bytes[6]}, but this command supports ${formatVersion}: use the release of Carillon that wrote it`
     )
   if (bytes.readUInt32LE(16) !== hash32(bytes.subarray(0, 16), 0))
     throw new DamagedSegment('the checksum of its header does not match')
@@ -124,7 +125,7 @@ export function bodyLengthOf(head: Buffer, number: number): number | undefined {
   const length = head.readUInt32LE(0)
   if (length === endMark) return undefined
   if (length >= bodyHeadBytes && length <= bodyBytesMax) return length
-  throw new DamagedSegment(`entry ${number} claims ${length} bytes: ${bodyHeadBytes} to ${bodyBytesMax} can be`)
+  throw new DamagedSegment(`entry ${number} claims ${length} bytes, but the valid range is ${bodyHeadBytes} to ${bodyBytesMax}`)
 }
 
 /** @throws {DamagedSegment} */
@@ -143,7 +144,8 @@ export function decodeBody(head: Buffer, body: Buffer, partition: number, number
 
 /** @throws {DamagedSegment} */
 export function checkEnd(end: Buffer, entries: number): void {
-  if (end.readUInt32LE(8) !== hash32(end.subarray(0, 8), 0)) throw new DamagedSegment('the checksum of its end does not match')
+  if (end.readUInt32LE(8) !== hash32(end.subarray(0, 8), 0))
+    throw new DamagedSegment('the checksum of its trailer does not match')
   const claimed = end.readUInt32LE(4)
   if (claimed !== entries) throw new DamagedSegment(`it has ${entries} entries, but claims ${claimed}`)
 }

@@ -39,7 +39,7 @@ export async function* entriesOf(path: string, reading: SegmentReading): AsyncGe
       const head = await file.take(entryHeadBytes, `entry ${number}`)
       const length = bodyLengthOf(head, number)
       if (length === undefined) {
-        const rest = await file.take(endBytes - entryHeadBytes, 'its end')
+        const rest = await file.take(endBytes - entryHeadBytes, 'its trailer')
         checkEnd(Buffer.concat([head, rest]), number - 1)
         return await file.checkOver()
       }
@@ -82,7 +82,7 @@ class ChunkedFile {
   /** The next `count` bytes. Their buffer is never reused. @throws {DamagedSegment} the file is too short */
   async take(count: number, what: string): Promise<Buffer> {
     while (this.#chunk.length - this.#at < count) {
-      if (!(await this.#readChunk(count))) throw new DamagedSegment(`it ends within ${what}: it was cut short`)
+      if (!(await this.#readChunk(count))) throw new DamagedSegment(`it ends in the middle of ${what}: it was truncated`)
     }
     const bytes = this.#chunk.subarray(this.#at, this.#at + count)
     this.#at += count
@@ -91,7 +91,7 @@ class ChunkedFile {
 
   /** @throws {DamagedSegment} there is more data */
   async checkOver(): Promise<void> {
-    if (this.#at < this.#chunk.length || (await this.#readChunk(1))) throw new DamagedSegment('there is data after its end')
+    if (this.#at < this.#chunk.length || (await this.#readChunk(1))) throw new DamagedSegment('there is data after its trailer')
   }
 
   async close(): Promise<void> {

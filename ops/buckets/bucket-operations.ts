@@ -56,7 +56,9 @@ function withoutName(input: unknown, bucket: string): unknown {
   return others
 }
 
-const stepCursor = parameter.text('Makes one step only, for progress: empty for the first, then the cursor of the last reply')
+const stepCursor = parameter.text(
+  'Runs one step at a time, so that you can show progress. Pass an empty cursor first, and then the cursor of the last reply'
+)
 
 /** A step deletes only what the step before has found, so it does no harm if it is repeated or late. */
 function effectOfSteps({ cursor }: Members): Effect {
@@ -66,14 +68,14 @@ function effectOfSteps({ cursor }: Members): Effect {
 /** The prefix is required, so that a parameter that was lost on the way does not delete a whole bucket. */
 function prefixIn(request: Members): Buffer {
   const prefix = keyPartOf(request, 'prefix')
-  if (prefix === undefined) throw badRequest('the request has no prefix: add one, or an empty one to delete all keys')
+  if (prefix === undefined) throw badRequest('the request has no prefix: add one, or pass an empty prefix to delete all keys')
   if (/\p{Surrogate}/u.test(textOf(request, 'prefix') ?? '')) throw badRequest('the prefix is not valid text: send it as bytes')
   return prefix
 }
 
 export const bucketOperations = {
   buckets: operation({
-    summary: 'Buckets that have properties of their own, and the size of each bucket',
+    summary: 'Buckets that have custom properties, and the size of each bucket',
     tag: 'buckets',
     right: 'operator',
     effect: 'reads',
@@ -83,7 +85,7 @@ export const bucketOperations = {
       route({
         route: 'GET /api/v1/buckets',
         parameters: {
-          sizes: parameter.flag('Whether to count keys and bytes, which asks every partition', true),
+          sizes: parameter.flag('Whether to count keys and bytes, which queries every partition', true),
           cursor: pageCursor
         },
         reply: json('Names and sizes', {
@@ -102,14 +104,21 @@ export const bucketOperations = {
     route: 'GET /api/v1/bucket-list',
     tag: 'buckets',
     right: 'reader',
-    parameters: { figures: parameter.flag('Add sizes, requests, and the buckets that only have keys; asks every host') },
+    parameters: {
+      figures: parameter.flag(
+        'Also return sizes, request counts, and the buckets that have keys but no custom properties; queries every host'
+      )
+    },
     reply: json('Buckets', {
       buckets: objects({
         bucket: text(),
         properties: object({ ...propertySchemas, resizing }),
         own: texts('Properties that were set'),
         size: object({ keys: whole(), bytes: whole() }, 'For operators, and users who may read the whole bucket'),
-        requests: object({ minute: whole(), per_minute: list(whole()) }, 'As size, for the busiest buckets')
+        requests: object(
+          { minute: whole(), per_minute: list(whole()) },
+          'Visible to the same users as `size`, and only for the busiest buckets'
+        )
       }),
       defaults: object(propertySchemas),
       coverage: number('Share of the partitions that were counted in time')
@@ -153,7 +162,7 @@ export const bucketOperations = {
     ]
   }),
   'bucket-remove': operation({
-    summary: "Reset a bucket's properties to the cluster's defaults; the stored values stay",
+    summary: "Reset a bucket's properties to the cluster's defaults; stored values are kept",
     tag: 'buckets',
     right: 'operator',
     effect: 'changes',
@@ -165,13 +174,13 @@ export const bucketOperations = {
     routes: [
       route({
         route: 'DELETE /api/v1/buckets/:bucket',
-        summary: "Reset a bucket's properties to the cluster's defaults; the stored values stay unless drop is true",
+        summary: "Reset a bucket's properties to the cluster's defaults; stored values are kept unless drop is true",
         parameters: {
           bucket: bucketName,
           drop: parameter.flag('Delete all keys too; needs the right to write them'),
           ignore_room: ignoreRoom
         },
-        reply: { status: 204, description: 'The bucket has no properties of its own any more' },
+        reply: { status: 204, description: 'The bucket no longer has custom properties' },
         errors: [400, 503, 507],
         handle(admin, { bucket, drop, ignore_room }, { sender, isAwaited }) {
           if (!drop) return admin.buckets.reset(bucket, ignore_room, isAwaited)
@@ -202,7 +211,7 @@ export const bucketOperations = {
     routes: [
       route({
         route: 'DELETE /api/v1/buckets/:bucket/keys',
-        notes: 'Without `cursor`, the reply comes when all keys are deleted, however long that takes.',
+        notes: 'Without `cursor`, the reply is sent once all keys are deleted, however long that takes.',
         parameters: {
           bucket: bucketName,
           prefix: { ...parameter.text('Empty for all keys'), isRequired: true },

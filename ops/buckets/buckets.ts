@@ -123,9 +123,9 @@ export class BucketAdmin {
         throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
     }
     if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
-      throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or leave merge out')
+      throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or omit merge')
     if (properties.writes === 'replace' && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
-      throw badRequest('some hosts run a release that has no writes=replace: upgrade all hosts first')
+      throw badRequest('some hosts run a release that does not support writes=replace: upgrade all hosts first')
     const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
     if (misfit !== undefined) throw errorOf(misfit)
     if (all.jobs === 'on' || before.jobs === 'on') await this.#checkJobs(bucket, all, before, view, 'type' in properties)
@@ -181,25 +181,25 @@ export class BucketAdmin {
     view: RingView,
     setsType: boolean
   ): Promise<void> {
-    if (after.jobs !== 'on') throw badRequest('a bucket with jobs keeps them: use another bucket, or drop this one')
+    if (after.jobs !== 'on') throw badRequest('jobs cannot be turned off for a bucket: use another bucket, or drop this one')
     if (after.type !== 'consistent') throw badRequest('a bucket with jobs has to be consistent: set type=consistent as well')
     if (after.ttl !== 0)
       throw badRequest(
-        `the bucket ${bucket} cannot have both jobs and a ttl, since they would expire with their value: set ttl=0`
+        `the bucket ${bucket} cannot have both jobs and a ttl, because the jobs would expire with their value: set ttl=0`
       )
     if (before.jobs === 'on') return
     if (wireOfAll(hostsOfAll(view)) < wireOfJobs)
       throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
     if (!(await this.#hasKeys(bucket))) return
-    const hasData = `the bucket ${bucket} has other data`
+    const hasData = `the bucket ${bucket} already contains data`
     if (before.type !== 'consistent')
       throw badRequest(`${hasData}, so it cannot have jobs: use another bucket, or run carillon bucket drop ${bucket}`)
     if (wireOfAll(hostsOfAll(view)) < wireOfEnvelopes)
-      throw badRequest(`${hasData}, and some hosts run a release that cannot give it jobs: upgrade all hosts first`)
+      throw badRequest(`${hasData}, and some hosts run a release that cannot enable jobs for it: upgrade all hosts first`)
     // In every release, `withJobs` and restores set the type too. So a change without it is an operator's own decision.
     if (setsType)
       throw badRequest(
-        `${hasData}, whose plain readers would meet envelopes: if they can, run carillon bucket set ${bucket} jobs=on, without the type`
+        `${hasData}, and clients that read it without jobs would get values wrapped in job envelopes: if they can handle that, run carillon bucket set ${bucket} jobs=on, without setting the type`
       )
   }
 
@@ -288,7 +288,7 @@ export class BucketAdmin {
   /** @throws {StoreError} the bucket cannot change its type */
   async #checkType(bucket: string, { type = 'plain' }: BucketProperties, hosts: readonly HostView[]): Promise<void> {
     if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfTypes)
-      throw badRequest('some hosts run a release that has no bucket types: upgrade all hosts first')
+      throw badRequest('some hosts run a release that does not support bucket types: upgrade all hosts first')
     if (await this.#hasKeys(bucket))
       throw badRequest(`the bucket ${bucket} has keys of type ${type}: delete them first, or use another bucket`)
   }

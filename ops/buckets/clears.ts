@@ -35,9 +35,13 @@ const furtherStepsMs = 100
 const cursorCharactersMax = 64 * 1024
 /** The cursor of a drop that has only pointers left: the bucket, its deleted keys, and the cursor of the pointers' listing. */
 const pointersCursor = /^([\w-]+)\.(\d{1,15})\.(.+)$/
-const abandoned = fault('unavailable', 'the connection was closed or the host stood still, so keys may be left: try again', {
-  outcome: 'indeterminate'
-})
+const abandoned = fault(
+  'unavailable',
+  'the connection was closed or the host was paused, so some keys may not have been deleted: try again',
+  {
+    outcome: 'indeterminate'
+  }
+)
 
 /** Deletes keys by their prefix, and drops buckets. */
 export class ClearAdmin {
@@ -107,7 +111,7 @@ export class ClearAdmin {
       if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
       next = await this.#dropPointers(bucket, next).catch((error: unknown) => {
         const { code, detail } = faultOf(error)
-        const text = `the bucket is dropped, but pointers of jobs may be left: drop it again. It failed because ${detail}`
+        const text = `the bucket was dropped, but some of its job pointers may remain: drop it again. Deleting them failed because ${detail}`
         throw errorOf(fault(code, text, { outcome: 'indeterminate' }))
       })
       if (next !== undefined && cursor !== undefined) return { bucket, deleted, cursor: `${bucket}.${deleted}.${next}` }

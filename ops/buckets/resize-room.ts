@@ -34,7 +34,7 @@ export async function whyNoRoomForN(
   // Scaled to what the disks hold, which also makes up for partitions that were not counted.
   const partitionBytes = (bytes * Math.min(overheadMax, allBytes / Math.max(1, counted))) / view.partitions
   const outlooks = rings.flatMap(ring => outlooksOf(ring, before, n, partitionBytes))
-  const remedy = 'Add hosts, enlarge the disks, or delete keys. To begin all the same, add --ignore-room'
+  const remedy = 'Add hosts, enlarge the disks, or delete keys. To proceed anyway, add --ignore-room'
   return whyNoRoom(outlooks, `n = ${n} in the bucket ${bucket}`, remedy)
 }
 

@@ -6,7 +6,7 @@ const { text, texts, whole, number, list, object, objects } = schema
 
 const load = {
   requests: whole(),
-  bytes: whole('Of the values that were sent and received'),
+  bytes: whole('Size of the values that were sent and received'),
   errors: whole('Failed or refused requests')
 }
 const sharedLoad = object({ ...load, share: number('Share of all load, 0 to 1. A request counts as much as 4 KiB') })
@@ -26,7 +26,7 @@ export const busiestOperations = {
       silent: texts('Hosts that did not answer'),
       total: object({ minute: object(load), hour: object(load) }),
       clients: objects({
-        client: text('Name that the application gave; otherwise its address'),
+        client: text('The name that the application has set, or else its address'),
         addresses: texts(),
         minute: sharedLoad,
         hour: sharedLoad,

@@ -57,7 +57,7 @@ export const clusterOperations = {
       wire: orNull(whole('Version of the wire protocol that all hosts support')),
       hosts: objects(),
       hosts_needed: whole('Hosts that a datacenter must keep: the highest n of any bucket'),
-      removed: texts('Names of the hosts that are shut out by a removal; absent if none'),
+      removed: texts('Names of the hosts that were removed and may not rejoin; absent if none'),
       plan: any(),
       health: object(
         {
@@ -121,7 +121,7 @@ export const clusterOperations = {
     handle: (admin, _, { sender }) => admin.checkup(sender)
   }),
   findings: operation({
-    summary: 'What is wrong with hosts, jobs and groups, with remedies; up to 30 s old',
+    summary: 'What is wrong with hosts, jobs and groups, with suggested fixes; up to 30 s old',
     route: 'GET /api/v1/findings',
     right: 'reader',
     effect: 'reads',
@@ -131,11 +131,11 @@ export const clusterOperations = {
         code: text(),
         hosts: texts(),
         detail: text(),
-        headline: text('Only if `detail` goes on with an explanation: its beginning'),
+        headline: text('The first part of `detail`; only present if `detail` continues with an explanation'),
         remedy: text(),
         ways: objects({ text: text(), commands: texts() }),
-        workaround: text('The part of `remedy` that helps while hosts stay away, if there is one'),
-        caused_by: texts('Only for an effect of hosts being away: their names')
+        workaround: text('The part of `remedy` that helps while hosts remain unavailable, if there is one'),
+        caused_by: texts('Names of the unavailable hosts that cause this finding, if any')
       })
     }),
     handle: async (admin, _, { sender }) => ({ findings: fittingRows(await admin.findings(sender)) })
@@ -170,7 +170,7 @@ export const clusterOperations = {
     handle: (admin, { host }) => admin.compaction(host, 'describe-compaction')
   }),
   replication: operation({
-    summary: 'Writes that each datacenter still owes the others: the number of keys, and the age of the oldest',
+    summary: 'Writes that each datacenter has not yet delivered to the others: the number of keys, and the age of the oldest',
     route: 'GET /api/v1/replication',
     right: 'reader',
     effect: 'reads',
@@ -178,7 +178,7 @@ export const clusterOperations = {
     handle: admin => admin.replication()
   }),
   'replication-keys': operation({
-    summary: 'Keys whose latest write a datacenter lacks, one page at a time',
+    summary: 'Keys whose latest write has not reached a datacenter, one page at a time',
     notes: 'Continue until `cursor` is null.',
     route: 'GET /api/v1/replication/keys',
     right: 'operator',

@@ -104,7 +104,7 @@ export class HostProbe {
     this.#log = log
     this.#startedMs = clock.now()
     const figuresOf = (operation: ProbedOperation) => ({
-      seconds: metrics.histogram('probe_seconds', 'Time of a probe that succeeded', durationBounds, { operation }),
+      seconds: metrics.histogram('probe_seconds', 'Duration of successful probes', durationBounds, { operation }),
       failures: metrics.counter('probe_failures_total', 'Probes of this host that failed', { operation })
     })
     this.#figures = { get: figuresOf('get'), put: figuresOf('put') }
@@ -220,7 +220,7 @@ export class HostProbe {
     if (isRecent(this.#startedMs) || cause === this.#logged?.cause) return
     this.#logged = { sinceMs: this.#logged?.sinceMs ?? nowMs, cause }
     if (cause === 'start')
-      return this.#log.warn({}, 'waiting for other hosts: this host answers requests once enough of them run')
+      return this.#log.warn({}, 'waiting for other hosts: this host will answer requests once enough of them are running')
     const { thread, operation, detail } = own ?? first
     const text =
       cause === 'own'

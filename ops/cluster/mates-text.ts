@@ -27,5 +27,5 @@ export function placementText({
 }): string {
   return inEffect === placement
     ? placement
-    : `${inEffect} (set to ${placement}, but these hosts form none: see docs/zones.md#teams)`
+    : `${inEffect} (set to ${placement}, but these hosts cannot form teams: see docs/zones.md#teams)`
 }

@@ -133,7 +133,7 @@ export async function owedKeys(
   const all = hostsOfAll(view)
   if (!all.some(({ dc }) => dc === query.to)) {
     const known = [...new Set(all.map(({ dc }) => dc))].sort().join(', ')
-    throw badRequest(`there is no datacenter ${JSON.stringify(query.to.slice(0, 64))}: there are ${known}`)
+    throw badRequest(`there is no datacenter ${JSON.stringify(query.to.slice(0, 64))}: expected one of ${known}`)
   }
   const hosts = all.filter(({ dc }) => dc !== query.to)
   const tag = owedTagOf(query.to)

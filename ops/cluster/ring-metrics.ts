@@ -15,13 +15,13 @@ export function observeRing(metrics: Metrics, view: () => RingView | undefined):
     const count = (): number => view()?.hosts.filter(host => host.state === state).length ?? 0
     metrics.observe('hosts', 'Hosts of this datacenter, by their state', count, { state })
   }
-  metrics.observe('partitions_at_risk', 'Partitions that lose their quorum if one more host fails', () => {
+  metrics.observe('partitions_at_risk', 'Partitions that will lose their quorum if one more host fails', () => {
     const ring = view()
     return ring === undefined ? 0 : partitionsAtRisk(ring)
   })
-  const healedHelp = 'Whether the cluster has healed to two hosts, and still lacks its third: 1 or 0'
+  const healedHelp = 'Whether the cluster has healed to two hosts, and has not regained a third host: 1 or 0'
   metrics.observe('healed_to_two', healedHelp, () => Number(view()?.healedOut !== undefined))
-  const downHelp = 'Whether a member is down, so that nothing expired or deleted is erased: 1 or 0'
+  const downHelp = 'Whether a member is down, which keeps expired and deleted values from being erased: 1 or 0'
   const named = new Set<string>()
   let down: readonly string[] = []
   return changed => {

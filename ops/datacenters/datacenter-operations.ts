@@ -15,8 +15,8 @@ const handoverReply = json('Handover', {
 
 export const datacenterOperations = {
   handover: operation({
-    summary: 'Close a datacenter to writes, and have it hand over what it alone has',
-    notes: 'Repeat the request with the `cursor` of the last reply until that is null. Then stop its hosts, and remove it.',
+    summary: 'Stop a datacenter from accepting writes, and have it hand over the data that only it has',
+    notes: 'Repeat the request with the `cursor` of the last reply until it is null. Then stop its hosts, and remove it.',
     route: 'POST /api/v1/datacenters/:datacenter/handover',
     right: 'operator',
     effect: 'changes',
@@ -27,7 +27,7 @@ export const datacenterOperations = {
     handle: (admin, values) => admin.datacenters.handOver(values.datacenter, values.cursor ?? '')
   }),
   'handover-abort': operation({
-    summary: 'Cancel a handover, so that the datacenter takes writes again',
+    summary: 'Cancel a handover, so that the datacenter accepts writes again',
     route: 'DELETE /api/v1/datacenters/:datacenter/handover',
     right: 'operator',
     effect: 'changes',
@@ -37,15 +37,17 @@ export const datacenterOperations = {
     handle: (admin, values) => admin.datacenters.reopen(values.datacenter)
   }),
   'remove-datacenter': operation({
-    summary: 'Remove a datacenter whose hosts are all down for good; they must not come back',
+    summary: 'Remove a datacenter whose hosts are all permanently down; they must not be started again',
     notes:
-      'If it decided consistent buckets or locks, `heir` names the datacenter that does so now. While the reply has `waits_for` instead, repeat the request, with its `cursor` if it has one.',
+      'If it was the home of consistent buckets or locks, `heir` names the datacenter that has taken them over. As long as the reply has `waits_for` instead, repeat the request, with its `cursor` if it has one.',
     route: 'POST /api/v1/datacenters/:datacenter/removal',
     right: 'operator',
     effect: 'changes',
     parameters: {
       datacenter,
-      accept_loss: parameter.flag('Remove it even if its handover is not complete, or its heir is behind'),
+      accept_loss: parameter.flag(
+        'Remove it even if its handover is not complete, or the datacenter that takes over from it is behind'
+      ),
       cursor: parameter.text()
     },
     reply: json('Removed', { datacenter: text(), removed: texts() }),

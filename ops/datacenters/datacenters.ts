@@ -77,7 +77,8 @@ export class DatacenterAdmin {
     if (cursor === '') await this.#close(dc)
     const { view, table } = await this.#describe()
     const handover = handoverIn(table, view)
-    if (handover?.dc !== dc) throw badRequest(`${this.#host} knows of no such handover, so it was cancelled: begin it again`)
+    if (handover?.dc !== dc)
+      throw badRequest(`${this.#host} does not know of this handover, which means that it was cancelled: start it again`)
     if (!handover.isComplete) {
       const next = await handoverStep(this.#core, view, handover, before, this.#timeoutMs / 3)
       if (next !== 'complete')
@@ -103,7 +104,9 @@ export class DatacenterAdmin {
     const before = await this.#describe()
     const handover = handoverIn(before.table, before.view)
     if (handover?.dc === dc && !handover.isComplete && !acceptsLoss)
-      throw badRequest(`datacenter ${dc} has not handed everything over: try again while its hosts run, or add --accept-loss`)
+      throw badRequest(
+        `datacenter ${dc} has not handed over all of its data: try again while its hosts are running, or add --accept-loss`
+      )
     const removed = homelessIn(before, dc).length > 0 ? [] : await this.#removeHosts(dc)
     const after = await this.#describe()
     const buckets = homelessIn(after, dc)
@@ -164,9 +167,9 @@ export class DatacenterAdmin {
     if (running === dc) return
     if (running !== undefined) throw badRequest(`datacenter ${running} is being removed: complete or cancel that first`)
     if (wireOfAll(hostsOfAll(view)) < wireOfHandovers)
-      throw badRequest('some hosts run a release that cannot hand a datacenter over: upgrade all hosts first')
+      throw badRequest('some hosts run a release that does not support the handover of a datacenter: upgrade all hosts first')
     const obstacles = await obstaclesToBegin(this.#core, view, this.#timeoutMs / 2)
-    if (obstacles.length > 0) throw badRequest(`datacenter ${dc} cannot hand its data over now: wait for ${obstacles.join(', ')}`)
+    if (obstacles.length > 0) throw badRequest(`datacenter ${dc} cannot hand over its data yet: wait for ${obstacles.join(', ')}`)
     await this.#checkRemovable(dc, view)
     await this.#set(handoverEntry, { closed })
   }

@@ -31,21 +31,21 @@ interface Step {
 const comparisons = [
   { kind: 'exchange', among: 'own', text: 'its hosts to compare their data' },
   { kind: 'bridge', among: 'all', text: 'the datacenters to compare their data' },
-  { kind: 'exchange', among: 'others', text: 'the hosts that stay to compare their data' }
+  { kind: 'exchange', among: 'others', text: 'the remaining hosts to compare their data' }
 ] as const
 
 /** The other way round: they carry what any survivor has of a lost datacenter to all owners of its heir. */
 const gatherings = [
   { kind: 'exchange', among: 'others', text: 'the hosts of the other datacenters to compare their data' },
   comparisons[1],
-  { kind: 'exchange', among: 'own', text: 'the hosts of the heir to compare their data' }
+  { kind: 'exchange', among: 'own', text: 'the hosts of the datacenter that takes over to compare their data' }
 ] as const
 
 /** Both ways, for a datacenter whose own hosts have just compared their data. */
 const repairs = [
   gatherings[0],
   comparisons[1],
-  { kind: 'exchange', among: 'all', text: 'all hosts to pass the repairs on' }
+  { kind: 'exchange', among: 'all', text: 'all hosts to forward the repaired records' }
 ] as const
 
 type Stages = typeof comparisons | typeof gatherings | typeof repairs
@@ -100,7 +100,7 @@ export async function obstaclesToBegin(core: StoreCore, view: RingView, timeoutM
 
 function unrestOf(view: RingView): string[] {
   const away = awayOf(view).map(({ name, state }) => `${name} (${state}) to be up or removed`)
-  return away.length > 0 ? away : ['the change of a ring to end']
+  return away.length > 0 ? away : ['a ring change to complete']
 }
 
 /** The participants, in the same order at every host. */
@@ -115,7 +115,7 @@ async function undelivered(core: StoreCore, view: RingView, { dc, version }: Han
   return closed.flatMap(({ name }, at) => {
     let left = 0
     for (const list of lists[at]!) {
-      if (list?.drainedFor !== version) return `${name} to end its writes`
+      if (list?.drainedFor !== version) return `${name} to finish its writes in flight`
       left += (list.owed ?? 0) + list.figures.pending
     }
     return left === 0 ? [] : `${name} to deliver its writes (${left} left)`

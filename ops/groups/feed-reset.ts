@@ -44,7 +44,7 @@ export async function resetLists(core: StoreCore): Promise<readonly HostView[]> 
   const unreplaced = await failureOf('replace')
   if (unreplaced !== undefined) throw incomplete(unreplaced)
   const missed = hostsOf(core).find(host => !hosts.some(each => each.uid === host.uid && each.threads === host.threads))
-  if (missed !== undefined) throw incomplete(`${missed.name} has started meanwhile`)
+  if (missed !== undefined) throw incomplete(`${missed.name} started in the meantime`)
   return hosts
 }
 
@@ -59,6 +59,6 @@ function notBegun(why: string): StoreError {
 
 function incomplete(why: string): StoreError {
   return errorOf(
-    fault('unavailable', `some feeds may get no gap, because ${why}: reset them again`, { outcome: 'indeterminate' })
+    fault('unavailable', `some feeds may not have been reset, because ${why}: reset them again`, { outcome: 'indeterminate' })
   )
 }

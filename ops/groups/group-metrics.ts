@@ -29,19 +29,19 @@ function snapshotOf(status: GroupStatus, isKnown: boolean, mayRead: (key: Failin
   const labels = isKnown ? { bucket, group } : others
   const metrics = new MetricRegistry()
   metrics.gauge('group_consumers', 'Consumers of a group', labels).set(members)
-  metrics.gauge('group_behind_changes', 'About how many changed keys a group has not confirmed', labels).set(behind)
+  metrics.gauge('group_behind_changes', 'Approximate number of changed keys that a group has not confirmed', labels).set(behind)
   metrics
     .gauge('group_behind_seconds', 'Age of the oldest change that a group has not confirmed', labels, { over: 'max' })
     .set(behindMs / 1_000)
   metrics
-    .gauge('group_starts_over', 'Whether a group has to get all keys again: 1 or 0', labels, { over: 'max' })
+    .gauge('group_starts_over', 'Whether a group has to read all keys again: 1 or 0', labels, { over: 'max' })
     .set(Number(startsOver))
-  metrics.gauge('group_failing_keys', 'Keys whose change fails in a group', labels).set(failingCount)
+  metrics.gauge('group_failing_keys', 'Keys whose change a group keeps failing to process', labels).set(failingCount)
   const [oldest] = failing
   if (oldest !== undefined) {
     const named = isKnown && mayRead(oldest) ? { key: labelOf(oldest), ...labels } : labels
     metrics
-      .gauge('group_failing_seconds', 'How long the oldest failing key of a group has failed', named, { over: 'max' })
+      .gauge('group_failing_seconds', 'How long the oldest failing key of a group has been failing', named, { over: 'max' })
       .set(oldest.ageMs / 1_000)
   }
   return metrics.snapshot()

@@ -29,14 +29,14 @@ export const groupOperations = {
         ...named,
         consumers: whole(),
         host: orNull(text('The host that serves the consumers')),
-        behind: whole('About how many changed keys are not confirmed'),
+        behind: whole('Approximate number of changed keys that are not confirmed'),
         behind_ms: whole('Age of the oldest of these changes'),
-        failing_count: whole('Keys whose change a consumer began and did not confirm'),
+        failing_count: whole('Keys whose change a consumer started to process but did not confirm'),
         failing: objects(
           { ...shownKey, attempts: whole('Attempts that have failed'), age_ms: whole('Time since the first of them') },
-          `The ${failingListedMax} that have been failing for longest, if the caller may read them`
+          `The ${failingListedMax} that have been failing the longest, if the caller may read them`
         ),
-        starts_over: flag('Whether the group gets all existing keys again'),
+        starts_over: flag('Whether the group is reading all existing keys again'),
         position: text('All changes before it are confirmed')
       }),
       paused: text('Only if the groups are paused for lack of a quorum: why, and what to do'),
@@ -64,17 +64,17 @@ export const groupOperations = {
     handle: (admin, { bucket, group, prefix = '', to }) => admin.groups.reset({ bucket, group, prefix }, to)
   }),
   'feeds-reset': operation({
-    summary: 'Give every feed and group a gap, as after a start from snapshots',
+    summary: 'Make all feeds and groups resynchronize, for example after a restore from disk snapshots',
     route: 'POST /api/v1/feeds/reset',
     tag: 'buckets',
     right: 'data',
     effect: 'changes',
-    reply: json('All hosts have ended their lists of changes', { hosts: whole('Number of hosts') }),
+    reply: json('All hosts have reset their lists of changes', { hosts: whole('Number of hosts') }),
     errors: [503],
     handle: admin => admin.groups.resetFeeds()
   }),
   'group-skip': operation({
-    summary: 'Give up on the failing change of one key in a consumer group',
+    summary: 'Skip the failing change to one key in a consumer group',
     route: 'POST /api/v1/buckets/:bucket/groups/:group/skip',
     tag: 'buckets',
     right: 'group',

@@ -187,7 +187,7 @@ function checkBucket(bucket: string): void {
 
 function checkedName({ bucket, group, prefix }: NamedGroup): GroupName {
   checkBucket(bucket)
-  if (!isToken(group)) throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
+  if (!isToken(group)) throw badRequest('group has to be 1 to 64 characters from A-Z a-z 0-9 _ -')
   return { bucket, group, prefix: keyPartOf({ prefix }, 'prefix')!.toString('latin1') }
 }
 

@@ -11,7 +11,7 @@ export const historyOperations = {
   history: operation({
     summary: 'Figures of a host in the last hour, one for each interval of 10 seconds, oldest first',
     notes:
-      'The figures are lost when the process ends. `disk_full_seconds` is null in the first ten minutes, unless a host is down and the disk fills fast. Failures leave out probes and `unavailable`. The latency of puts includes deletes. CPU and memory leave out the nats-server.',
+      'The figures are lost when the process ends. `disk_full_seconds` is null in the first ten minutes, unless a host is down and the disk fills fast. Failures exclude probes and `unavailable`. The latency of puts includes deletes. CPU and memory exclude the nats-server.',
     route: 'GET /api/v1/history',
     right: 'reader',
     effect: 'reads',
@@ -33,7 +33,7 @@ export const historyOperations = {
         'One array for each figure; null: there was no request to measure'
       ),
       disk_full_seconds: orNull(
-        number('Time until the disk reaches its high-water mark, at its recent rate; null: it does not fill')
+        number('Time until the disk reaches its high-water mark, at its recent rate; null if it is not filling up')
       ),
       disk_growth: object(
         { observed_seconds: number(), used_bytes_per_second: orNull(number()), data_bytes_per_second: orNull(number()) },
@@ -42,7 +42,7 @@ export const historyOperations = {
       disk_refuses_writes: flag('true: above its high-water mark; otherwise not set'),
       background: object(
         { work: object(undefined, 'By kind of work'), held_back: object(undefined, 'By cause: requests, cpu or disk') },
-        'With live: time of background work, and time that it was held back, in seconds per second on all threads'
+        'With live: time of background work, and time that it was throttled, in seconds per second on all threads'
       )
     }),
     errors: [400, 404, 504],

@@ -22,7 +22,7 @@ export class HostHistory {
   constructor(clock: Clock, totals: () => Promise<HostTotals>, metrics: Metrics = silentMetrics) {
     this.#clock = clock
     const full =
-      'Time until the disk reaches its high-water mark, at the rate of the last hour or of an outage; +Inf if it does not fill'
+      'Time until the disk reaches its high-water mark, at the rate of the last hour or of an outage; +Inf if it is not filling up'
     metrics.observe('disk_full_seconds', full, () => this.diskFullSeconds)
     this.#totals = totals
     this.#startedMs = clock.now()

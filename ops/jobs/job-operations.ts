@@ -23,7 +23,7 @@ const change = {
   errors: [400, 404, 503]
 } as const
 
-const stepCursor = parameter.text('That of the last reply; none for the first step')
+const stepCursor = parameter.text('The cursor of the last reply; omit it for the first step')
 const changeOfAll = {
   ...change,
   notes: 'Continue until `cursor` is null.',
@@ -37,33 +37,35 @@ const changeOfAll = {
   reply: json('What this step has done', {
     bucket: text(),
     changed: whole(),
-    forbidden: whole('Jobs that were left alone, since the caller may not write their keys'),
+    forbidden: whole('Jobs that were skipped, because the caller may not write their keys'),
     cursor: orNull(text('For the next step; null after the last'))
   })
 } as const
 
 export const jobOperations = {
   jobs: operation({
-    summary: 'The jobs that run, or are due, late, failing or parked',
+    summary: 'The jobs that are running, due, late, failing or parked',
     route: 'GET /api/v1/jobs',
     tag: 'buckets',
     right: 'reader',
     effect: 'reads',
     parameters: {
       bucket: parameter.text('Only the jobs of this bucket'),
-      limit: parameter.whole(1, limits.jobsCountedMax, 100, 'Most jobs of each state to list')
+      limit: parameter.whole(1, limits.jobsCountedMax, 100, 'Maximum number of jobs to list for each state')
     },
     reply: json('Counts and jobs', {
       buckets: objects({
         bucket: text(),
-        other_datacenter: orNull(text('The datacenter that decides the bucket, if that is another. There are no counts then')),
+        other_datacenter: orNull(
+          text('The home datacenter of the bucket, if it is not this one. In that case there are no counts')
+        ),
         running: whole(),
-        due: whole('Jobs whose time has come, and that do not run'),
+        due: whole('Jobs whose scheduled time has passed, and that are not running'),
         late: whole('Those that have been due for over a minute'),
-        failing: whole('Jobs whose last attempt failed, also while they are due or run again'),
+        failing: whole('Jobs whose last attempt failed, including those that are due or running again'),
         parked: whole(),
         total: whole('All of these, each counted once'),
-        oldest_failing_ms: whole('How long the oldest failing job has failed'),
+        oldest_failing_ms: whole('How long the oldest failing job has been failing'),
         oldest_due_ms: whole('How long the oldest due job has waited'),
         more: flag('Whether there may be more jobs than were counted'),
         failure: text('Only if the jobs could not be counted')
@@ -107,7 +109,7 @@ export const jobOperations = {
   }),
   'job-retry': operation({
     ...change,
-    summary: 'Make a failed job due now, with all its attempts; needs a grant to write its key',
+    summary: 'Make a failed job due now, and reset its attempt count; needs a grant to write its key',
     route: 'POST /api/v1/jobs/retry',
     handle: (admin, query, { sender }) => admin.jobs.retry(sender, query)
   }),

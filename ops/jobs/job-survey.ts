@@ -21,9 +21,9 @@ export interface JobSurvey {
 const lateAfterMs = 60_000
 /** No further page is begun after this time. */
 const surveyMsMax = 5_000
-const noQuorum = 'too few hosts answer, so jobs may not run either: see carillon status'
+const noQuorum = 'too few hosts are answering, which may also keep jobs from running: see carillon status'
 const hidden =
-  'finished jobs or stale pointers hide its older jobs: count again; if this stays, start any hosts that are down, and run carillon jobs repair'
+  'finished jobs or stale pointers hide its older jobs: try again; if the problem persists, start any hosts that are down, and run carillon jobs repair'
 
 /** What the surveys of one bucket remember. */
 export interface SurveyMemory {
@@ -100,12 +100,12 @@ export function jobMetrics({ jobs, failure }: JobSurvey, bucket: string): Metric
   metrics.gauge('jobs_unmeasured', 'Buckets whose jobs could not be counted', labels).set(Number(failure !== undefined))
   if (failure !== undefined && jobs.length === 0) return metrics.snapshot()
   const { running, due, late, failing, parked, oldest_due_ms: oldestMs, oldest_failing_ms: failingMs } = countsOf(jobs)
-  metrics.gauge('jobs_running', 'Jobs that a worker runs', labels).set(running)
-  metrics.gauge('jobs_due', 'Jobs whose time has come, and that do not run', labels).set(due)
-  metrics.gauge('jobs_late', 'Jobs that have been due for over a minute, and do not run', labels).set(late)
-  metrics.gauge('jobs_failing', 'Jobs whose last attempt failed, and that are tried again', labels).set(failing)
+  metrics.gauge('jobs_running', 'Jobs that a worker is running', labels).set(running)
+  metrics.gauge('jobs_due', 'Jobs whose scheduled time has passed, and that are not running', labels).set(due)
+  metrics.gauge('jobs_late', 'Jobs that have been due for over a minute, and are not running', labels).set(late)
+  metrics.gauge('jobs_failing', 'Jobs whose last attempt failed, and that will be retried', labels).set(failing)
   metrics
-    .gauge('jobs_failing_seconds', 'How long the oldest failing job has failed', labels, { over: 'max' })
+    .gauge('jobs_failing_seconds', 'How long the oldest failing job has been failing', labels, { over: 'max' })
     .set(failingMs / 1_000)
   metrics.gauge('jobs_parked', 'Jobs that have used up their attempts, or failed permanently', labels).set(parked)
   metrics.gauge('jobs_due_seconds', 'How long the oldest due job has waited', labels, { over: 'max' }).set(oldestMs / 1_000)

@@ -132,7 +132,7 @@ export class JobAdmin {
       if (state === 'running') throw badRequest(`the job ${job.name} is running: wait until that attempt has ended`)
       if (state === 'waiting' && job.attempt === 0)
         throw badRequest(
-          `the job ${job.name} has not failed since it was set, and its time has not come: wait for it, or cancel it`
+          `the job ${job.name} is not due yet, and has not failed since it was scheduled: wait for it, or cancel it`
         )
       return retried(record, job, now)
     })
@@ -280,7 +280,7 @@ function decidedHere(described: RingKeeperReply, access: Access, name: string | 
   const { bucket, other_datacenter: home } = bucketNamed(described, access, name)
   if (home === null) return bucket
   valid(homelessFault(bucket, home, described.view))
-  throw badRequest(`the jobs of ${bucket} are decided by datacenter ${home}: connect to a host there`)
+  throw badRequest(`the jobs of ${bucket} are managed by datacenter ${home}: connect to a host there`)
 }
 
 function checkWrite(access: Access, keys: string): void {

@@ -77,7 +77,7 @@ export async function explainKey(
 async function tombstoneReasonOf(core: StoreCore, view: RingView, partition: number, timeoutMs: number): Promise<string> {
   const leader = leaderOf(view, partition)
   if (leader === undefined || !isReachable(leader))
-    return `${leader?.name ?? 'the first owner'}, which has to confirm that all owners know it, is down`
+    return `${leader?.name ?? 'the first owner'}, which has to confirm that all owners have the tombstone, is down`
   try {
     const address = addressOf(threadAddressOf(leader.name, 'system'), floorAgentName)
     const ask = { kind: 'describe-floor', partition } as { readonly kind: 'describe-floor' }
@@ -85,7 +85,7 @@ async function tombstoneReasonOf(core: StoreCore, view: RingView, partition: num
     return reply.why
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return `${leader.name}, which has to confirm that all owners know it, does not answer`
+    return `${leader.name}, which has to confirm that all owners have the tombstone, does not answer`
   }
 }
 

@@ -53,16 +53,18 @@ export const keyOperations = {
           bucket: bucketName,
           prefix: parameter.text(),
           from: parameter.text('Lowest key'),
-          to: parameter.text('Only keys below this one'),
+          to: parameter.text('Only keys that sort before this one'),
           reverse: parameter.flag('Begin with the highest key'),
           consistency: parameter.choice(listingLevels, 'one'),
           cursor: parameter.text('Cursor from the previous page'),
           limit: parameter.whole(1, limits.listPageMax, keysPerPageDefault),
           strict: parameter.flag('Reply 503 instead of omitting a partition that does not answer'),
           values: parameter.flag(),
-          previews: parameter.flag('As values, with only the beginning of each value, its size, ttl and number of siblings'),
+          previews: parameter.flag(
+            'Like `values`, but with only the beginning of each value, its size, ttl and number of siblings'
+          ),
           timeout: describedAs(
-            { ...whole('Milliseconds for the page'), minimum: 1, maximum: limits.requestTimeoutMsMax },
+            { ...whole('Time limit for the page, in milliseconds'), minimum: 1, maximum: limits.requestTimeoutMsMax },
             parameter.text()
           ),
           encoding: parameter.choice(keyEncodings, 'utf8')
@@ -103,7 +105,7 @@ export const keyOperations = {
       route({
         route: 'GET /api/v1/explain/:bucket/:key',
         notes:
-          '`agree` covers only the replicas that answered. `tombstone_waits` says why a tombstone stays: it is empty if the tombstone only waits its turn, and null if there is none.',
+          '`agree` covers only the replicas that answered. `tombstone_waits` says why a tombstone stays: it is empty if the tombstone is just waiting to be purged, and null if there is none.',
         parameters: {
           bucket: bucketName,
           key: parameter.requiredText('The key, percent-encoded; with encoding=base64url, the base64url of its bytes'),

@@ -24,11 +24,11 @@ export const lockOperations = {
         name: text(),
         holder: orNull(text('The beginning of its value; null without a grant for the lock')),
         expires_in_ms: whole('Time left unless it is renewed'),
-        fence: whole('The fence that its renewals name, or else that of its latest write'),
-        age_ms: whole('Time since that fence was given out')
+        fence: whole('The fence given in its renewals, or else the fence of its latest write'),
+        age_ms: whole('Time since that fence was issued')
       }),
-      more: flag('Whether the list was cut short'),
-      cursor: text('Only if it was: where the next page begins')
+      more: flag('Whether the list was truncated'),
+      cursor: text('Where the next page begins; only present if the list was truncated')
     }),
     errors: [400, 503],
     handle: (admin, { prefix = '', limit, cursor }, { sender }) => admin.locks(sender, prefix, limit, cursor)

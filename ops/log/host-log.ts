@@ -149,7 +149,7 @@ export class HostLog implements Log {
     const nowMs = this.#clock.wallMs()
     this.#levels.change(change, nowMs)
     this.#shareLevel()
-    if (Object.keys(change.levels).length > 0) this.info({ ...change }, 'the levels of the log were changed')
+    if (Object.keys(change.levels).length > 0) this.info({ ...change }, 'the log levels were changed')
     return this.#levels.shown(nowMs)
   }
 
@@ -211,7 +211,7 @@ export class HostLog implements Log {
     this.#lostLines++
     if (this.#clock.now() - this.#lossWarnedMs < lossWarningMs) return
     this.#lossWarnedMs = this.#clock.now()
-    this.warn({ error: reason }, 'lines of the log cannot be written, and are dropped: check where standard error goes')
+    this.warn({ error: reason }, 'log lines cannot be written, and are being dropped: check where standard error goes')
   }
 
   #writeCount({ count, firstAtMs, last }: Repetition<Line>): void {

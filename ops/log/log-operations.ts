@@ -30,7 +30,7 @@ const duration: Parameter<string | undefined, string | undefined> = {
   isInBody: true,
   read(members, name, { door }) {
     if (door === 'http' && members[name] !== undefined && typeof members[name] !== 'string')
-      throw badRequest('"for" is not a duration: send a text such as "10m"')
+      throw badRequest('"for" is not a duration: send a string such as "10m"')
     return textOf(members, name)
   }
 }
@@ -47,12 +47,12 @@ export const logOperations = {
       until: moment('Age of the newest line'),
       level: parameter.choice(logLevels, 'debug', 'The lowest level'),
       part: parameter.choice(Object.keys(logParts) as LogPart[], '', 'Part of the host that the lines come from'),
-      text: parameter.text('Text that the line or its fields contain, in any case'),
+      text: parameter.text('Text that the line or its fields contain, ignoring case'),
       limit: parameter.whole(1, limits.logLinesShownMax, logLinesDefault)
     }),
     reply: json('Lines', {
       lines: objects({
-        id: whole('Rises with each line of a host'),
+        id: whole('Increases with each line of a host'),
         at: text(),
         host: text(),
         level: text(),
@@ -68,7 +68,7 @@ export const logOperations = {
     handle: (admin, search) => admin.log.search(search)
   }),
   'log-levels-get': operation({
-    summary: 'The levels of the log, for each part of each host',
+    summary: 'The log levels of each part of each host',
     route: 'GET /api/v1/log/levels',
     right: 'operator',
     effect: 'reads',
@@ -78,7 +78,7 @@ export const logOperations = {
     handle: (admin, { host }) => admin.log.levels(host)
   }),
   'log-levels-set': operation({
-    summary: 'Change the levels of the log while the hosts run',
+    summary: 'Change the log levels while the hosts are running',
     route: 'PUT /api/v1/log/levels',
     right: 'operator',
     effect: 'changes',

@@ -22,11 +22,11 @@ export function leavesOf(hosts: unknown, commits: boolean, ignoresRoom: boolean)
     throw badRequest(`hosts is ${JSON.stringify(hosts)?.slice(0, 80)}: expected a list with the names of hosts`)
   if (hosts.length > limits.planChangesMax)
     throw badRequest(
-      `${hosts.length} hosts are named, over the limit of ${limits.planChangesMax} for a plan: let a part leave first`
+      `${hosts.length} hosts are named, over the limit of ${limits.planChangesMax} for a plan: let them leave in smaller batches`
     )
   const twice = hosts.find((host, at) => hosts.indexOf(host) !== at)
   if (twice !== undefined) throw badRequest(`${JSON.stringify(twice.slice(0, 64))} is named twice: name each host once`)
-  if (ignoresRoom && !commits) throw badRequest('ignore_room has no effect without commit: give it to plan.commit')
+  if (ignoresRoom && !commits) throw badRequest('ignore_room has no effect without commit: pass it to plan.commit instead')
   return { hosts, commits, ignoresRoom }
 }
 
@@ -54,11 +54,11 @@ export function whyNotLeaves(
   const why = whyNotPlanned(changes, { members, hostsNeeded })
   if (why !== undefined || !commits || ignoresRoom) return why
   const turns = changes.map(change => [change])
-  const remedy = 'Enlarge the disks, delete keys, or let fewer hosts leave. To begin all the same, add --ignore-room'
+  const remedy = 'Enlarge the disks, delete keys, or let fewer hosts leave. To proceed anyway, add --ignore-room'
   return whyNoRoom(outlookOf(turns, members, cluster), 'the plan', remedy)
 }
 
 export const othersStaged = fault(
   'bad_request',
-  'changes are staged already: look at them with carillon plan, then run carillon commit or carillon abort'
+  'other changes are already staged: review them with carillon plan, then run carillon commit or carillon abort'
 )

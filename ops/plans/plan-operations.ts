@@ -86,7 +86,7 @@ export const planOperations = {
       route({
         route: 'GET /api/v1/plan',
         notes:
-          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`. If the cluster has something to heal, or healing is postponed, the reply also has `healing`. For a minute after the end of a plan, `ended` lists its changes.',
+          'A `quorum_margin` below 0 means that some keys are temporarily unavailable. Bytes are estimated unless `bytes_are_exact`. If the cluster has something to heal, or healing is postponed, the reply also has `healing`. For a minute after the end of a plan, `ended` lists its changes.',
         reply: planReply(),
         errors,
         handle: admin => admin.plans.shown()
@@ -116,7 +116,8 @@ export const planOperations = {
   }),
   'plan.leave': operation({
     summary: 'Stage the leaves of several hosts, which are checked together: {"hosts"}',
-    notes: 'Refused like a single change. With `commit`, also if other changes are staged, or with 507 if the disks lack room.',
+    notes:
+      'Refused like a single change. With `commit`, also if other changes are staged, or with 507 if there is not enough disk space.',
     route: 'POST /api/v1/plan/leave',
     right: 'operator',
     effect: 'changes',
@@ -133,7 +134,7 @@ export const planOperations = {
   }),
   'plan.commit': operation({
     summary: 'Carry out the staged changes in order',
-    notes: 'A plan that the disks have no room for is refused with 507, and stays staged.',
+    notes: 'A plan that needs more disk space than is available is refused with 507, and stays staged.',
     route: 'POST /api/v1/plan/commit',
     right: 'operator',
     effect: 'changes',
@@ -168,7 +169,7 @@ export const planOperations = {
     handle: async (admin, { bytes_per_second: limit }) => ({ plan: await admin.plans.throttle(limit) })
   }),
   'healing.postpone': operation({
-    summary: 'Keep the cluster from healing for some time, and abort a plan that heals',
+    summary: 'Postpone healing for a given time, and abort a healing plan that is in progress',
     route: 'POST /api/v1/healing/postpone',
     right: 'operator',
     effect: 'changes',
@@ -192,8 +193,8 @@ export const planOperations = {
     'give-up': 'Cancel the departure; possible until the host has given up its place on the ring',
     tell: 'Progress of the departure, and what it waits for'
   }),
-  remove: hostChange('remove', 'removal', 'Remove a host that is down for good', {
-    begin: 'Remove a host that is down for good: others take its place, and it must not come back',
+  remove: hostChange('remove', 'removal', 'Remove a host that is permanently down', {
+    begin: 'Remove a host that is permanently down: others take its place, and it must not be started again',
     'give-up': 'Cancel the removal; possible until the ring has changed',
     tell: 'Progress of the removal, and what it waits for'
   })

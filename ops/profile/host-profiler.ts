@@ -62,7 +62,7 @@ export class HostProfiler {
     const last = this.#last
     if (last?.state === 'running') {
       const leftS = Math.max(1, Math.ceil((last.endMs - clock.now()) / 1_000))
-      const detail = `a profile of ${last.thread} is running on ${host}, which takes one at a time: retry in ${leftS} s`
+      const detail = `a profile of ${last.thread} is running on ${host}, and a host can run only one at a time: retry in ${leftS} s`
       return fault('already_running', detail, { limit: 1, size: 1 })
     }
     this.#forget()

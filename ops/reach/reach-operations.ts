@@ -11,16 +11,16 @@ function connected(description: string, ...states: readonly string[]) {
 
 export const reachOperations = {
   reach: operation({
-    summary: 'Which hosts do not reach each other, by what, and since when',
+    summary: 'Which hosts cannot reach each other, over which kind of connection, and since when',
     notes: `\`links\` is null if two hosts rarely communicate. Above ${limits.reachWholeHostsMax} hosts, \`route\` and \`links\` are null if they work.`,
     route: 'GET /api/v1/reach',
     right: 'reader',
     effect: 'reads',
-    parameters: { host: parameter.hostOrAll('List all connections of this host, also those that work') },
+    parameters: { host: parameter.hostOrAll('List all connections of this host, including those that work') },
     reply: json('Connections', {
       hosts: texts('Hosts that answered'),
       silent: texts('Hosts that did not answer'),
-      unreached: texts('Hosts that no other one reaches'),
+      unreached: texts('Hosts that no other host can reach'),
       pairs: objects({
         from: text(),
         to: text(),

@@ -63,7 +63,7 @@ export class RepairProgress {
       return `${counted(this.figures.failed, 'record')} could not be repaired: see the logs of ${listed([...hosts])} for the reason`
     }
     if (this.#away.length > 0) return `some hosts did not answer: ${this.#away.join(', ')}`
-    const apart = new Set(this.#that('blocked').map(({ host, item }) => `${host} does not reach ${item.subject}`))
+    const apart = new Set(this.#that('blocked').map(({ host, item }) => `${host} cannot reach ${item.subject}`))
     return apart.size === 0 ? undefined : `${listed([...apart])}: run carillon doctor`
   }
 

@@ -11,7 +11,7 @@ const span = {
   step: choice(['door', 'queue', 'turn', 'read', 'write', 'flush', 'datacenter']),
   host: text('A host, the other datacenter, or client'),
   role: orNull(choice(['primary', 'fallback', 'joining', null])),
-  start_ms: number('Since the client sent the request'),
+  start_ms: number('Time since the client sent the request'),
   ms: orNull(number('null if the step had not ended')),
   hedge: flag('Whether the replica was asked because others were slow'),
   trouble: text('Why the step failed; empty if it did not')
@@ -19,7 +19,7 @@ const span = {
 
 export const slowOperations = {
   slow: operation({
-    summary: 'Requests that took long or failed, with what each replica did',
+    summary: 'Requests that were slow or failed, with what each replica did',
     route: 'GET /api/v1/slow',
     right: 'operator',
     effect: 'reads',
@@ -27,7 +27,7 @@ export const slowOperations = {
       host: parameter.hostOrAll('Only requests that this host coordinated. Default: all hosts'),
       order: describedAs(text('latest or slowest. Default: latest'), parameter.choice(['latest', 'slowest'], 'latest')),
       limit: describedAs(
-        text(`Most requests, 1 to ${limits.slowRequestsListedMax}. Default: ${listedDefault}`),
+        text(`Maximum number of requests, 1 to ${limits.slowRequestsListedMax}. Default: ${listedDefault}`),
         parameter.whole(1, limits.slowRequestsListedMax, listedDefault)
       ),
       id: parameter.text('Only the request with this id')
@@ -40,7 +40,7 @@ export const slowOperations = {
         bucket: text(),
         key: text('Missing if the key is not text'),
         key_base64: text('Only if the key is not text'),
-        ms: number('Until the reply'),
+        ms: number('Time until the reply'),
         code: orNull(text('Code of the error; null if the request succeeded')),
         detail: text(),
         host: text('Host of the coordinator'),

@@ -23,8 +23,8 @@ const keys = texts('`BUCKET`, `BUCKET:PREFIX`, or `*` for all keys')
 const shownUser = { user: text(), role, grants, expires: orNull(text()) }
 const changedUser = {
   ...shownUser,
-  unconfirmed: texts('Hosts whose doors have not confirmed the change yet. They learn of it as soon as they are reached'),
-  warnings: texts('Only if the change had less effect than one may expect')
+  unconfirmed: texts('Hosts that have not confirmed the change yet. They receive it as soon as they are reachable'),
+  warnings: texts('Only if the change had less effect than you might expect')
 }
 const withToken = json('The user, and its token', { ...changedUser, token: text('Shown only now: no host stores it') })
 
@@ -89,7 +89,7 @@ export const userOperations = {
     reply: json('Token', {
       user: text(),
       login: text('Name with which a NATS client logs in; the token is its password'),
-      token: text('Lasts as long as the user’s own token')
+      token: text('Valid for as long as the user’s own token')
     }),
     errors: [400]
   }),
@@ -108,7 +108,7 @@ export const userOperations = {
     }
   }),
   'user-add': operation({
-    summary: 'Add a user, and draw its token',
+    summary: 'Add a user, and generate its token',
     route: 'POST /api/v1/users',
     tag: 'users',
     right: 'admin',
@@ -133,7 +133,7 @@ export const userOperations = {
     handle: (admin, { user }, call) => admin.users.change(user, call.body, replyTime(user, call))
   }),
   'user-grant': grantChange('grant', 'POST', 'Let a user use more keys'),
-  'user-revoke': grantChange('revoke', 'DELETE', 'Take grants back'),
+  'user-revoke': grantChange('revoke', 'DELETE', 'Revoke grants'),
   'user-rotate': operation({
     ...userChange,
     summary: 'Generate a new token for a user. The old one is revoked at once',
@@ -149,7 +149,7 @@ export const userOperations = {
   }),
   'user-remove': operation({
     ...userChange,
-    summary: 'Remove a user. Its token ends at once',
+    summary: 'Remove a user. Its token is revoked at once',
     route: 'DELETE /api/v1/users/:user',
     parameters: { user },
     handle: (admin, { user }, call) => admin.users.remove(user, replyTime(user, call))

@@ -250,7 +250,7 @@ export class UserAdmin {
 
 function checkWire(view: RingView): void {
   if ((wireSpoken(hostsOfAll(view).map(({ version }) => version)) ?? 0) < wireOfUsers)
-    throw badRequest('some hosts run a release that has no users: upgrade all hosts first')
+    throw badRequest('some hosts run a release that does not support users: upgrade all hosts first')
 }
 
 /** A request for what already holds succeeds, because scripts repeat theirs. */
@@ -261,7 +261,7 @@ function warningsOf(user: string, known: UserRow | undefined, { rights: after }:
   if ('grants' in change)
     warnings.push(...keptWarnings(user, after, { what: change.what === 'revoke' ? 'revoke' : 'grant', grants: change.grants }))
   if (change.what === 'add' && after.role === 'admin' && after.grants.length > 0)
-    warnings.push(`the user ${user} is an admin, so it can use all keys, whatever its grants`)
+    warnings.push(`the user ${user} is an admin, so it can use all keys, regardless of its grants`)
   const isSame = before?.role === after.role && before.expiresMs === after.expiresMs && isSameAccess(before, after)
   if (isSame && change.what !== 'rotate') warnings.push(`the user ${user} already had this access`)
   if (after.expiresMs !== undefined && after.expiresMs <= realWallMs())

@@ -57,7 +57,7 @@ t.test('leave: another operator has staged a change → it counts, and is neithe
   const { site, leave, staged } = sixHosts()
   await site.admin('h2', 'plan.stage', { change: 'leave', host: 'h6' })
   fits(t, await leave('h3 h4 h5'), { status: 1, err: /only 2 hosts/ })
-  fits(t, await leave('h4 h5 --now'), { status: 1, err: /changes are staged already/ })
+  fits(t, await leave('h4 h5 --now'), { status: 1, err: /changes are already staged/ })
   t.same(await staged(), ['h6'])
   fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; kept by h2/ })
   fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /further changes \(leave h6\)/ })
@@ -68,7 +68,7 @@ t.test('leave: another operator stages at the same moment → nothing begins, an
   const { site } = sixHosts()
   const leaves = site.admin('h1', 'plan.leave', { hosts: ['h4', 'h5'], commit: true })
   const other = site.admin('h1', 'plan.stage', { change: 'leave', host: 'h6' })
-  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*changes are staged already/ })
+  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*changes are already staged/ })
   await other
   fits(t, await site.admin('h1', 'plan', { brief: true }), { plan: { state: 'staged' } })
 })

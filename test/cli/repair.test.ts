@@ -141,8 +141,8 @@ const courses: readonly (readonly [title: string, first: WorkItem, later: readon
   ['a starting host lists no work', idle, [workOf(), workOf({ ...idle, runs: 1 })]],
   ['the ring gives a host another peer', idle, [0, 1].map(runs => workOf({ ...idle, job: 'exchange/c', runs }))],
   ['a host stays silent', idle, [noAnswer, noAnswer], /did not answer: a/],
-  ['a peer becomes unreachable', idle, [cutOff, cutOff], /a does not reach b/],
-  ['a peer is unreachable from the start', { ...idle, ready: false }, [], /a does not reach b/],
+  ['a peer becomes unreachable', idle, [cutOff, cutOff], /a cannot reach b/],
+  ['a peer is unreachable from the start', { ...idle, ready: false }, [], /a cannot reach b/],
   ['0.4.0 fails to merge in each run', idle, failing(idle), /^1 record could not/],
   ['a hint is refused in each run', handoff, failing(handoff), /^1 record could not/]
 ]

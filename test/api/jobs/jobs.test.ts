@@ -245,7 +245,7 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   await refuses(work({}), /without handlers/)
   await refuses(work({ mail() {} }, { concurrency: 0 }), /^concurrency/)
   await refuses(store.bucket('orders').configure({ ttl: 5 }), /jobs and a ttl/)
-  await refuses(store.bucket('orders').configure({ jobs: null }), /keeps them/)
+  await refuses(store.bucket('orders').configure({ jobs: null }), /jobs cannot be turned off/)
   await refuses(store.bucket('_jobs-orders').configure({ ttl: 5 }), /reserved/)
   let late!: JobChanges<AnyJobs>
   await orders.update('a', (_, jobs) => void (late = jobs))
@@ -256,7 +256,7 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   await store.bucket('used').set('k', 1)
   await store.bucket('expiring').configure({ ttl: 60 })
   await store.bucket('hits').configure({ type: 'counter' })
-  for (const [name, why] of Object.entries({ used: /has other data/, expiring: /jobs and a ttl/, hits: /type counter/ })) {
+  for (const [name, why] of Object.entries({ used: /already contains data/, expiring: /jobs and a ttl/, hits: /type counter/ })) {
     const before = await store.bucket(name).properties()
     await refuses(
       store.withJobs(name).update('a', () => 1),

@@ -17,7 +17,7 @@ t.test('backup directory: the path is a file, or below one → refused, with the
   const folder = t.testdir({ file: 'text' })
   for (const path of [join(folder, 'file'), join(folder, 'file', 'below')])
     await rejectsWith(t, new BackupDirectory(path).prepare(), {
-      message: `${path} is a file, or below one: name a directory, which is created if missing`
+      message: `${path} is a file, or its path goes through a file: specify a directory, which is created if it does not exist`
     })
   const fresh = new BackupDirectory(join(folder, 'new', 'deep'))
   await fresh.prepare()
@@ -132,7 +132,7 @@ t.test('backup prune: a backup begins, continues or completes after the plan →
     if (event === 'begins') journal(4)
     else if (event === 'continues') put(stalled)
     else await cut(4, 'a')
-    await t.rejects(prune(directory, plan), /a backup has begun meanwhile/, event)
+    await t.rejects(prune(directory, plan), /a backup started in the meantime/, event)
     t.equal(segments(), 'ab')
   }
 })
@@ -169,7 +169,7 @@ t.test('restore without --cut: cuts of single buckets and of two clusters → th
   t.same([(await chosen('early')).cut.id, (await chosen('late')).cut.id], [whole, late])
   const other = await cut(4, 'd', { cluster_id: '2' })
   fits(t, await chosen(), { cut: { id: other }, warnings: [new RegExp(`another cluster.*--cut ${whole}`)] })
-  const both = new RegExp(`--cut ${whole}; for the latest of all`)
+  const both = new RegExp(`--cut ${whole}; to use the most recent backup`)
   await t.rejects(chooseCut(directory, { bucket: undefined, isMirror: true, nowMs: Date.now() }), both, 'a mirror does not guess')
   const [part] = (await directory.manifest(other)).parts
   await cut(9, '', { cluster_id: '2', parts: [{ ...part!, records: 0 }] })
@@ -183,7 +183,7 @@ t.test('a cut from a clock that was ahead → it displaces no other, and the nex
   await cut(1, 'a', { id: ahead, began: new Date(aheadMs).toISOString() })
   const ofEarlierRelease = await cut(2, 'b')
   const chosen = (isMirror: boolean) => chooseCut(directory, { bucket: undefined, isMirror, nowMs: Date.now() })
-  fits(t, await chosen(false), { warnings: [/in the future/] })
+  fits(t, await chosen(false), { warnings: [/start time that is ahead of this machine’s clock/] })
   await t.rejects(chosen(true), /--cut/)
   fits(t, await command('--keep', '1'), { status: 0, err: /in the future/ })
   t.same(await directory.cuts(), [ofEarlierRelease, ahead])

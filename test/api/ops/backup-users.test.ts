@@ -59,7 +59,7 @@ t.test('users: a row with an invalid hash → refused; a host of an earlier rele
   await rejectsWith(t, requests.restoreUsers('other', bad, false), { code: 'bad_request' })
   const earlier = new CutRequests({ admin: () => Promise.reject(errorOf(fault('not_found', 'there is no request'))) })
   t.equal(await earlier.users(), undefined)
-  await rejectsWith(t, earlier.restoreUsers('other', store.users, false), { message: /upgrade it, or give --no-users/ })
+  await rejectsWith(t, earlier.restoreUsers('other', store.users, false), { message: /upgrade it, or pass --no-users/ })
 })
 
 t.test('users: a grant for pointers, and a host of a release without jobs → neither given nor restored', async t => {

@@ -65,7 +65,7 @@ t.test(
     // Simulated hosts have uids by their number. Only `uidFirst` makes those of two clusters differ.
     for (const part of cut.parts) t.ok(part.isProven)
     const operator = new BackupOperator(cluster)
-    await t.rejects(operator.restore(directory, cut), /with the uid of h1, in another cluster/)
+    await t.rejects(operator.restore(directory, cut), /in another cluster, by a host with the same uid as h1/)
     const foreign = servingCluster({ seed: 403, hosts: 3, partitions, uidFirst: 5_000 })
     const other = new BackupOperator(foreign.cluster)
     const dry = await other.restore(directory, cut, { isDry: true })

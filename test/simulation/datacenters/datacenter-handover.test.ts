@@ -87,7 +87,7 @@ t.test('replication: consistent writes → they are sent at once, or counted; a 
   t.equal((await counts())[0], '1 of 16 partitions differ, or could not be compared')
   rig.cluster.kill('h1', true)
   t.equal((await counts())[0], 'there is no answer from h1')
-  await rejectsWith(t, rig.step(), { message: /cannot hand its data over now: wait for h1/ })
+  await rejectsWith(t, rig.step(), { message: /cannot hand over its data yet: wait for h1/ })
 })
 
 t.test('handover: owed writes, records without notes, writes at both sides → the datacenter that stays has them all', async t => {
@@ -141,7 +141,7 @@ t.test('handover: a restart, a cancellation, hosts that stop early → closed un
   await rejectsWith(t, rig.step(cursor!), { message: /cancelled/ })
   t.equal((await rig.step()).stands, 'handing over', 'the earlier handover does not count')
   rig.stopFirst()
-  await rejectsWith(t, rig.remove(), { message: /has not handed everything over/ })
+  await rejectsWith(t, rig.remove(), { message: /has not handed over all of its data/ })
   fits(t, await rig.remove(true), { removed: ['h1'] })
 })
 

@@ -70,7 +70,7 @@ t.test('jobs in each state, stale pointers and no worker → counted, listed and
   for (const name of ['h1', 'h3']) rig.cluster.kill(name, false)
   fits(t, await rig.carillon('jobs -b orders'), { status: 1, out: /orders +\? .*could not be counted/s })
   rig.wait(20_000)
-  t.match((await rig.carillon('jobs -b orders')).out, /too few hosts answer/)
+  t.match((await rig.carillon('jobs -b orders')).out, /too few hosts are answering/)
   const unknownAt = (wire: number) => {
     const admin = async (name: string) => (name === 'cluster' ? { hosts: [], wire } : rig.admin('h2', 'unknown' as 'jobs', {}))
     return askAdmin({ admin } as never, 'jobs', {}, 1_000, 'jobs')
@@ -139,7 +139,7 @@ t.test('a backup with jobs and an empty record', async t => {
     const rig = await new JobRig(6, { hosts: 1 }).setUp({ type: 'consistent' })
     await rig.during(rig.store.bucket('orders').set('other', 1))
     const plain = await rig.backUp(t)
-    await rejectsWith(t, rig.restore(backup), { message: /has other data/ })
+    await rejectsWith(t, rig.restore(backup), { message: /already contains data/ })
     await rig.restore(backup, { isMirror: true })
     t.same(await rig.stored(), all)
     await rig.restore(plain, { isMirror: true })

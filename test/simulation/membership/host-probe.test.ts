@@ -99,7 +99,7 @@ t.test('host probe: the other two hosts are down → not ready, with the cause, 
 t.test(
   'host probe: the host starts before the others → logs that it waits; if it still fails once they run, an error',
   async t => {
-    const waiting = 'waiting for other hosts: this host answers requests once enough of them run'
+    const waiting = 'waiting for other hosts: this host will answer requests once enough of them are running'
     for (const isBroken of [false, true]) {
       const { cluster, probe, lines, until } = probedHost(34)
       for (const name of ['h2', 'h3']) cluster.kill(name, false)

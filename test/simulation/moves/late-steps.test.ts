@@ -148,7 +148,7 @@ t.test('I59: a silence outlasts the timeout of an admin request that has begun â
     site.cluster.clock.advance(3_000)
     isLate = true
     thaw()
-    await rejectsWith(t, operator.during(late), { message: /too long|stood still/ })
+    await rejectsWith(t, operator.during(late), { message: /too long|host was paused/ })
   }
   await rejectsWith(t, ask('restore-open', {}), { code: 'overloaded' })
   fits(t, (await site.buckets())['tags'], { ttl: 50 })

@@ -39,7 +39,7 @@ async function play(script: (world: ProgramWorld, scene: Awaited<ReturnType<type
 
 await t.test('repair --wait: slow scans → it asks once, says that it waits for the check of trees, and succeeds', t =>
   play(async (_, { requests, repair }) => {
-    t.match(await repair(), /\d of 8 partitions compared, \d wait for the check of trees/)
+    t.match(await repair(), /\d of 8 partitions compared, \d waiting for Merkle tree verification/)
     t.equal(requests.lastIndexOf('repair'), 0)
   })
 )
