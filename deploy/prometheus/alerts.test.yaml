@@ -65,7 +65,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: carillon, member: c }
             exp_annotations:
-              summary: Nothing expired or deleted is erased while c is down, and a disk will be full in 10h 0m 0s
+              summary: Expired and deleted values are not erased while c is down, and a disk will be full in 10h 0m 0s
               do: Start c again. If it will never return, `carillon doctor` prints the commands that replace or remove it.
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -86,21 +86,21 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: { severity: warning, job: carillon, instance: a }
-            exp_annotations: { summary: a does not answer, do: "Restart the host, or replace it by another one." }
+            exp_annotations: { summary: a is not answering, do: "Restart the host, or replace it with another one." }
       - alertname: CarillonHostNotReady
         eval_time: 5m
       - alertname: CarillonHostNotReady
         eval_time: 8m
         exp_alerts:
           - exp_labels: { severity: warning, job: carillon, instance: b }
-            exp_annotations: { summary: b is not ready, do: See its /readyz for what is missing. }
+            exp_annotations: { summary: b is not ready, do: Check its /readyz endpoint for the reason. }
       - alertname: CarillonQuorumMissing
         eval_time: 8m
         exp_alerts:
           - exp_labels: { severity: critical, job: carillon }
             exp_annotations:
               summary: Requests are refused because too few owners of their keys are up
-              do: Start the hosts that `carillon status` names.
+              do: Start the hosts that `carillon status` shows as down.
 
   - name: a host with too much to do, a disk that fills and fails, a clock and a certificate that run out
     interval: 1m
@@ -173,8 +173,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: carillon }
             exp_annotations:
-              summary: A host is down, and 170 partitions lose their quorum if another one fails
-              do: Start the host that `carillon status` names. If it is gone for good, replace it.
+              summary: A host is down, and 170 partitions will lose their quorum if another one fails
+              do: Start the host that `carillon status` shows as down. If it will never return, replace it.
       - alertname: CarillonDiskFullSoon
         eval_time: 20m
       - alertname: CarillonDiskFullSoon
@@ -182,8 +182,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: carillon, instance: a }
             exp_annotations:
-              summary: The disk of a is full in 5h 0m 0s at its recent pace
-              do: Run `carillon doctor` now, which says how to make room; carillon_bucket_requests_total shows the busiest buckets.
+              summary: The disk of a will be full in 5h 0m 0s at its recent growth rate
+              do: Run `carillon doctor` now, which explains how to free up space. The metric carillon_bucket_requests_total shows the busiest buckets.
       - alertname: CarillonWritesRefused
         eval_time: 5m
       - alertname: CarillonWritesRefused
@@ -191,8 +191,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: carillon, instance: a }
             exp_annotations:
-              summary: a takes no new values, since its disk is above the high-water mark
-              do: Run `carillon doctor`, which says how to make room. Reads, deletes and repair go on.
+              summary: a is refusing new values, because its disk is above the high-water mark
+              do: Run `carillon doctor`, which explains how to free up space. Reads, deletes and repair continue.
       - alertname: CarillonDiskSlow
         eval_time: 5m
       - alertname: CarillonDiskSlow
@@ -201,7 +201,7 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: One in 100 flushes to the disk of a takes 990ms, which delays writes
-              do: Look for other programs that use this disk, and for its errors in the log of the system.
+              do: Look for other programs that use this disk, and for disk errors in the system log.
       - alertname: CarillonThreadBlocked
         eval_time: 5m
       - alertname: CarillonThreadBlocked
@@ -209,12 +209,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, thread: data }
             exp_annotations:
-              summary: A thread of a (data) keeps stopping for more than a second
-              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
+              summary: A thread of a (data) is repeatedly blocked for more than a second
+              do: Check whether the machine is short of CPU or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
           - exp_labels: { severity: warning, instance: b, thread: data }
             exp_annotations:
-              summary: A thread of b (data) keeps stopping for more than a second
-              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
+              summary: A thread of b (data) is repeatedly blocked for more than a second
+              do: Check whether the machine is short of CPU or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
 
   - name: backups that have stopped, that never ran, and that one host has missed
     interval: 5m
@@ -239,7 +239,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: stopped }
             exp_annotations:
-              summary: The last good backup began 1d 13h 0m 0s ago
+              summary: The last successful backup began 1d 13h 0m 0s ago
               do: See `journalctl -u carillon-backup`, or the log of the CronJob, and run the backup again.
 
   - name: a group that falls behind while another host takes over the reporting; other trouble with groups and locks
@@ -269,7 +269,7 @@ tests:
           - exp_labels: { severity: warning, bucket: orders, group: billing }
             exp_annotations:
               summary: The group billing of orders is 12m 0s behind
-              do: See in `carillon groups` whether a key fails. If none does, start or add consumers, or remove a group that is no longer used.
+              do: Run `carillon groups` to check whether a key is failing. If not, start or add consumers, or remove the group if it is no longer used.
 
   - name: jobs that stay late while another host takes over the reporting, are late briefly, are parked, or cannot be counted
     interval: 1m
@@ -286,16 +286,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, bucket: orders }
             exp_annotations:
-              summary: The bucket orders has late jobs, at least 9
-              do: Start or add workers that handle these jobs; `carillon jobs` names them.
+              summary: The bucket orders has 9 or more late jobs
+              do: Start or add workers that handle these jobs; `carillon jobs` lists them.
       - { alertname: CarillonJobsLate, eval_time: 15m, exp_alerts: [] }
       - alertname: CarillonJobsParked
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warning, bucket: orders }
             exp_annotations:
-              summary: The bucket orders has parked jobs, at least 2
-              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry KEY JOB --bucket BUCKET`, or give up with `carillon jobs cancel KEY JOB --bucket BUCKET`.
+              summary: The bucket orders has 2 or more parked jobs
+              do: Run `carillon jobs` to see their errors. Fix the cause and run `carillon jobs retry KEY JOB --bucket BUCKET`, or cancel the job with `carillon jobs cancel KEY JOB --bucket BUCKET`.
       - { alertname: CarillonJobsParked, eval_time: 15m, exp_alerts: [] }
       - alertname: CarillonJobsUnmeasured
         eval_time: 11m
@@ -319,8 +319,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, bucket: orders }
             exp_annotations:
-              summary: The bucket orders has jobs that keep failing, at least 20
-              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all --bucket BUCKET --name JOB --state failing`.
+              summary: The bucket orders has 20 or more failing jobs, and at least one keeps failing
+              do: Run `carillon jobs` to see their errors. Fix the cause and run `carillon jobs retry --all --bucket BUCKET --name JOB --state failing`.
       - { alertname: CarillonJobsFailing, eval_time: 9m, exp_alerts: [] }
 
   - name: a key that keeps failing, one whose name Prometheus may not read, and one that fails briefly
@@ -336,9 +336,9 @@ tests:
           - exp_labels: { severity: warning, bucket: orders, group: mail, key: o-17 }
             exp_annotations:
               summary: The key o-17 has been failing in the group mail of orders for 5m 0s
-              do: Fix the consumer, or give up on the change with the command that `carillon doctor` names.
+              do: Fix the consumer, or skip the change with the command that `carillon doctor` prints.
           - exp_labels: { severity: warning, bucket: _others, group: _others }
             exp_annotations:
               summary: A key has been failing in the group _others of _others for 5m 0s
-              do: Fix the consumer, or give up on the change with the command that `carillon doctor` names.
+              do: Fix the consumer, or skip the change with the command that `carillon doctor` prints.
       - { alertname: CarillonGroupKeyFails, eval_time: 8m, exp_alerts: [] }
