@@ -33,7 +33,7 @@ export const hostSteps: Steps = {
       await memory.locator('time').waitFor()
     })
 
-    await t.test('the disks → whether they last the night, own files apart from others, sorted on request', async t => {
+    await t.test('the disks → when they will be full, own files apart from others, sorted on request', async t => {
       const disks = region(page, 'Disks')
       await disks
         .getByRole('heading', { name: /^(?:No disk will be full|The disk .*|The fullest disk, on host-\d, is \d+ % full)/ })
@@ -41,7 +41,7 @@ export const hostSteps: Steps = {
       await disks
         .getByRole('row', { name: /^host-3 .*% [\d.]+ .iB [\d.]+ .iB [\d.]+ .iB No forecast yet: it needs 10 min/ })
         .waitFor()
-      await disks.getByRole('button', { name: 'Host' }).dblclick()
+      await disks.getByRole('button', { name: 'Host', exact: true }).dblclick()
       await disks.locator('[aria-sort=descending]').waitFor()
       t.same(await disks.getByRole('rowheader').allInnerTexts(), ['host-3', 'host-2', 'host-1'])
     })
