@@ -68,7 +68,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const drain = new HttpDrain(logOf(seat.log, 'http'))
   // Only for probes: in the cluster's health, a stop is no fault.
   const probed = () => (drain.hasBegun ? stoppingReadiness(host.name) : readiness())
-  metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(probed().ready))
+  metrics.observe('host_ready', 'Whether this host is ready, as reported by /readyz: 1 or 0', () => Number(probed().ready))
   observeUtilization(metrics, systemClock, 'api', () => ({ turns: core.turns, items: core.figures().requests, upkeepMs: 0 }))
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)

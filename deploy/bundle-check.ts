@@ -11,7 +11,7 @@ export function checkNotBundled(call: string): void {
   if (isInPackage()) return
   const advice =
     "mark carillon as external, with --external:carillon in esbuild or serverExternalPackages: ['carillon'] in Next.js"
-  throw new HostStartError('failed', `${call} cannot run in a bundle, since its threads load files of the package: ${advice}`)
+  throw new HostStartError('failed', `${call} cannot run in a bundle, because its threads load files from the package: ${advice}`)
 }
 
 /** A bundler leaves the file behind or renames it. A CommonJS bundle has no URL at all. */

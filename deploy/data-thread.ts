@@ -75,13 +75,13 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
   figure('store_flushes_total', 'Flushes of the commit log', () => store.figures().flushes)
   figure('store_reads_total', 'Records read', () => store.figures().reads)
   figure('store_stalls_total', 'Reads for which a data thread waited for the disk', () => opened.prefetcher.stalls)
-  figure('store_prefetches_total', 'Records that were prefetched, since the disk was slow', () => opened.prefetcher.prefetches)
+  figure('store_prefetches_total', 'Records that were prefetched because the disk was slow', () => opened.prefetcher.prefetches)
   figure('hot_cache_bytes', 'Bytes of the hot-value cache', () => opened.cacheFigures().bytes)
   figure('hot_cache_hits_total', 'Reads served by the hot-value cache', () => opened.cacheFigures().hits)
   figure('hot_cache_misses_total', 'Reads that missed the hot-value cache', () => opened.cacheFigures().misses)
   const links = (): number => bus.figures().directLinks + (endpoint?.connections ?? 0)
   figure('bus_direct_links', 'Connections to and from other threads and clients', links)
-  figure('bus_near_links', 'Earlier name of bus_direct_links', links)
+  figure('bus_near_links', 'Former name of bus_direct_links', links)
   figure('bus_messages_out_total', 'Messages sent to other threads and hosts', () => bus.figures().messagesOut)
   figure('bus_batches_out_total', 'Batches sent to other threads and hosts', () => bus.figures().batchesOut)
   figure('bus_client_batches_out_total', 'Batches sent to TypeScript clients', () => clients?.figures().batchesOut ?? 0)
@@ -92,7 +92,7 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
   )
   figure(
     'bus_held_bytes',
-    'Bytes that wait because their receivers are behind',
+    'Bytes that are queued because their receivers are behind',
     () => bus.figures().heldBytes + (clients?.figures().heldBytes ?? 0)
   )
   figure('bus_refused_total', 'Messages that the bus refused', () => bus.figures().refused)

@@ -123,7 +123,7 @@ export class DevCluster {
    */
   async start(launched: () => void = () => {}): Promise<void> {
     const taken = await portProblem(this.hosts.flatMap(portsOf))
-    if (taken !== undefined) throw new Error(`${taken}: stop what listens there, or choose other ports with --base-port`)
+    if (taken !== undefined) throw new Error(`${taken}: stop the program that uses it, or choose other ports with --base-port`)
     await this.#checkLinkPorts()
     const full = this.hosts.filter(({ data }) => prepareData(data))
     if (full.length > 0) this.#options.say(`the disk of ${full[0]!.data} is full: free some space, or writes will be refused`)
@@ -143,7 +143,7 @@ export class DevCluster {
         if (this.#isStopping) return
         if (this.#startFailure !== undefined) throw new Error(this.#startFailure)
         if (systemClock.now() > deadlineMs)
-          throw new Error(`${host.name} is not ready after ${patience.startMs / 1000} s: its log is above`)
+          throw new Error(`${host.name} is not ready after ${patience.startMs / 1000} s: see its log above`)
         await wait(readyPollMs)
       }
     }
@@ -176,9 +176,10 @@ export class DevCluster {
   #scale({ hosts, zones = [] }: ScaleRequest): void {
     while (!this.#isStopping && this.#hosts.length < hosts) {
       const place = this.#places.find(each => !this.#hosts.includes(each))
-      if (place === undefined) return this.#options.say(`${hosts} hosts are wanted; there are places for ${this.#places.length}`)
+      if (place === undefined)
+        return this.#options.say(`the autoscaler requested ${hosts} hosts, but the limit is ${this.#places.length}`)
       if (hasLeft(place)) renameSync(place.data, freeName(`${place.data}.left`))
-      this.#options.say(`${place.name} is started, since ${hosts} hosts are wanted`)
+      this.#options.say(`starting ${place.name}, because the autoscaler requested ${hosts} hosts`)
       const zone = zones.at(this.#hosts.length - hosts)
       this.#hosts = [...this.#hosts, place]
       this.#unwanted.delete(place.name)
@@ -229,7 +230,7 @@ export class DevCluster {
       child.once('exit', (code, signal) => {
         if (this.#unwanted.has(host.name)) return
         if (!this.#isReady) {
-          this.#startFailure ??= `${host.name} ended (${signal ?? code}) before the cluster was ready: see its messages above`
+          this.#startFailure ??= `${host.name} exited (${signal ?? code}) before the cluster was ready: see its messages above`
           return
         }
         if (code === 0 && hasLeft(host)) {
@@ -237,10 +238,10 @@ export class DevCluster {
           this.#hosts = this.#hosts.filter(each => each !== host)
           return this.#options.say(`${host.name} has left the cluster; its data stays in ${host.data}`)
         }
-        this.#options.say(`${host.name} ended (${signal ?? code}); restarting it`)
+        this.#options.say(`${host.name} exited (${signal ?? code}); restarting it`)
         if (window.record(systemClock.now()) === 'restart')
           setTimeout(() => !this.#unwanted.has(host.name) && launch(), restartDelayMs)
-        else this.#options.say(`${host.name} ended ${restartsMax} times within a minute and is not restarted again`)
+        else this.#options.say(`${host.name} exited ${restartsMax} times within a minute and will not be restarted again`)
       })
     }
     launch()
@@ -347,10 +348,10 @@ function printWelcome(cluster: DevCluster, { say, data, token, linksPort = 0 }: 
     say(
       `  ${host.name}${host.gatewayPort === 0 ? '' : `  ${host.dc}`}  API http://127.0.0.1:${host.httpPort}/docs  NATS nats://127.0.0.1:${host.natsPort}${threadOf(host)}`
     )
-  say(`Look: http://127.0.0.1:${first.httpPort}/console`)
+  say(`Console: http://127.0.0.1:${first.httpPort}/console`)
   const credentials = token === '' ? '' : " -H 'Authorization: Bearer '$CARILLON_DEV_TOKEN"
   say(
     `Try:  curl -X PUT 'localhost:${first.httpPort}/api/v1/store/hello?replace=true'${credentials} -H 'Content-Type: application/json' -d '{"value":"world"}'`
   )
-  say('Ctrl-C stops everything; the data stays.')
+  say('Press Ctrl-C to stop the cluster. Its data is kept.')
 }

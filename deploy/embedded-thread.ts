@@ -85,8 +85,7 @@ async function start(): Promise<void> {
     tell({ kind: 'open', host: host.name, opening: host.opening! })
   } catch (error) {
     if (!(error instanceof HostStartError)) throw error
-    const advice =
-      error.code === 'data_in_use' ? '. Programs can use one directory together if all open it with shared: true' : ''
+    const advice = error.code === 'data_in_use' ? '. Programs can share a directory if they all open it with shared: true' : ''
     tell({ kind: 'refused', code: error.code, message: error.message + advice, holder: error.holder })
   }
 }

@@ -32,7 +32,8 @@ export class HostStore {
 
   /** The open store, or a new one. @throws {StoreError} the host has ended, or its cluster does not answer */
   open(): Promise<Store> {
-    if (this.#isClosed) return Promise.reject(errorOf(fault('unavailable', `host ${this.#host.name} has ended: start it again`)))
+    if (this.#isClosed)
+      return Promise.reject(errorOf(fault('unavailable', `host ${this.#host.name} has stopped: start it again`)))
     if (this.#store !== undefined) return this.#store
     const opening = this.#connect(() => {
       if (this.#store === opening) this.#store = undefined

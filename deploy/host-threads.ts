@@ -98,7 +98,9 @@ function observedReadCache(memory: SharedArrayBuffer, metrics: MetricRegistry): 
   const cache = new ReadCache(memory)
   metrics.observe('read_cache_bytes', 'Bytes of the entries in the read cache', () => cache.figure('bytes'))
   metrics.observe('read_cache_hits_total', 'Gets that the program answered from the read cache', () => cache.figure('hits'))
-  metrics.observe('read_cache_misses_total', 'Gets that missed the read cache, and took a message', () => cache.figure('misses'))
+  metrics.observe('read_cache_misses_total', 'Gets that missed the read cache, and were sent to a data thread', () =>
+    cache.figure('misses')
+  )
   return cache
 }
 
@@ -301,7 +303,7 @@ export class HostThreads {
     try {
       return await sendCommand(this.#thread('api'), 'readiness', undefined, readinessMsMax)
     } catch {
-      return { ready: false, missing: ['its HTTP door does not answer'], serves: false, strain: 'late' }
+      return { ready: false, missing: ['its HTTP interface does not answer'], serves: false, strain: 'late' }
     }
   }
 
@@ -332,10 +334,7 @@ export class HostThreads {
     const worker = this.#group.thread(thread)
     if (worker === undefined || thread === 'api') {
       const threads = ['main', ...this.names].filter(name => name !== 'api').join(', ')
-      return fault(
-        'not_found',
-        `there are no actors with a mailbox on a thread ${thread.slice(0, 64)}: expected one of ${threads}`
-      )
+      return fault('not_found', `${thread.slice(0, 64)} is not a thread that runs actors: expected one of ${threads}`)
     }
     return await sendCommand(worker, 'actor', order)
   }

@@ -64,7 +64,7 @@ export type HostOptions = { readonly [P in SettingName]?: HostSettings[P] } & {
 export async function startHost(options: HostOptions = {}): Promise<Host> {
   if (typeof options !== 'object' || options === null)
     throw new ConfigurationError([
-      { key: 'options', source: 'startHost', text: `options are an object, not ${JSON.stringify(options)}` }
+      { key: 'options', source: 'startHost', text: `options must be an object, not ${JSON.stringify(options)}` }
     ])
   const { seeds, log, ...given } = options
   const { settings } = readConfiguration({
@@ -113,7 +113,7 @@ function foundingText({ join }: HostSettings): string {
     join.length === 0
       ? ['it had no data and join is not set', 'set join']
       : [`its data directory had the file ${foundingFile}`, 'start it again']
-  return `this host has founded a new cluster, because ${reason}. To add it to an existing cluster instead, stop it, empty its data directory, and ${step}`
+  return `this host has created a new cluster, because ${reason}. To add it to an existing cluster instead, stop it, empty its data directory, and ${step}`
 }
 
 async function run(
@@ -130,7 +130,7 @@ async function run(
   if (!lock.isHeldByKernel)
     log.warn(
       { data: settings.data },
-      'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system with locks'
+      'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system that supports locks'
     )
   for (const { key, value, text } of settingWarnings(settings)) log.warn({ [key]: value }, text)
   try {

@@ -257,7 +257,7 @@ export class RunningHost implements Host {
     }
     progress.cancel()
     const { generation, wasClean } = this.#identity
-    this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
+    this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host is running')
   }
 
   #watchFiles(table: HostTable): HostFiles {
@@ -344,7 +344,7 @@ export class RunningHost implements Host {
   }
 
   async #stop(): Promise<void> {
-    this.#log.info({}, 'the host stops')
+    this.#log.info({}, 'the host is stopping')
     await Promise.all([this.#threads?.drainHttp(), this.#announceStop()])
     await this.#store.close()
     this.#reports?.close()
@@ -357,7 +357,7 @@ export class RunningHost implements Host {
       if (lasts !== undefined) this.#identity.close(mayResumeEpochs(this.#settings) ? lasts : new Map())
     } catch (error) {
       // All acknowledged writes are in the log, so a full disk or a lack of descriptors loses nothing here.
-      this.#log.warn({ error: String(error) }, 'the clean stop cannot be saved: the next start recovers as after a crash')
+      this.#log.warn({ error: String(error) }, 'the clean shutdown could not be recorded: the next start will run crash recovery')
     }
     this.#lock.release()
     this.#log.info({}, 'the host has stopped')

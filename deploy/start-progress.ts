@@ -8,7 +8,7 @@ const everyMs = 10_000
 export function logStartProgress(clock: Clock, log: Log, waitsFor: () => string): Cancellable {
   const beganMs = clock.now()
   const report = (): void => {
-    log.info({ seconds: Math.round((clock.now() - beganMs) / 1_000) }, `the start waits for ${waitsFor()}`)
+    log.info({ seconds: Math.round((clock.now() - beganMs) / 1_000) }, `startup is waiting for ${waitsFor()}`)
     timer = clock.after(everyMs, report)
   }
   let timer = clock.after(everyMs, report)

@@ -81,7 +81,8 @@ function keepOwnFiles(
   const clusterFile = new HeldClusterFile(data, held, writer)
   let isFailureLogged = false
   const failed = (error: string): void => {
-    if (!isFailureLogged) log.error({ error }, 'the data directory is back, but the members cannot be saved: retrying')
+    if (!isFailureLogged)
+      log.error({ error }, 'the data directory is available again, but the member list cannot be saved: retrying')
     isFailureLogged = true
   }
   const saves = { isBusy: () => writer.isBusy, catchUp: () => clusterFile.catchUp(failed) }

@@ -52,88 +52,89 @@ export const bucketSchema = {
     type: { kind: 'whole', max: limits.replicasMax },
     default: 3,
     setting: 'replicas',
-    about: 'Replicas of a key',
-    more: 'While it [changes](growing.md#change-the-n-of-a-bucket), replies have the member `resizing`.'
+    about: 'Number of replicas of each key',
+    more: 'While [a change of n](growing.md#change-the-n-of-a-bucket) is in progress, replies include the member `resizing`.'
   },
-  r: { type: quorum, default: 0, setting: 'readQuorum', about: 'Replicas that have to answer a read' },
-  w: { type: quorum, default: 0, setting: 'writeQuorum', about: 'Replicas that have to acknowledge a write' },
+  r: { type: quorum, default: 0, setting: 'readQuorum', about: 'Number of replicas that must respond to a read' },
+  w: { type: quorum, default: 0, setting: 'writeQuorum', about: 'Number of replicas that must acknowledge a write' },
   preset: {
     type: oneOf(...(Object.keys(presets) as (keyof typeof presets)[])),
-    about: 'Sets r and w: to 1 and n, to n and 1, or both to a quorum'
+    about: 'Sets r and w together: read-fast is r=1 and w=n, write-fast is r=n and w=1, and balanced uses a quorum for both'
   },
   resolver: {
     type: oneOf('siblings', 'last-write-wins'),
     default: 'siblings',
     setting: 'resolver',
-    about: 'Whether concurrent values are all kept, or only the newest'
+    about: 'Whether to keep all concurrent values, or only the newest'
   },
   writes: {
     type: oneOf('add', 'replace'),
     default: 'add',
     isOptional: true,
-    about: 'Whether a put without a context adds a concurrent value, or replaces all values like a set'
+    about: 'Whether a put without a context adds a concurrent value, or replaces all values as the set operation does'
   },
   ttl: {
     type: { kind: 'whole', max: 2 ** 31, unit: 'seconds', zero: 'none' },
     default: 0,
-    about: 'Time to live of values that are written without one'
+    about: 'Default time to live, for values that are written without one'
   },
   durability: {
     type: oneOf('flushed', 'committed'),
     default: 'flushed',
     setting: 'durability',
-    about: 'What a replica does before it acknowledges a write'
+    about: 'How durable a write must be before a replica acknowledges it'
   },
   rate: {
     ...limit('requests per second', limits.requestsPerSecondMax),
-    about: 'Limit on requests',
-    more: "A burst may use a second's worth. Further requests get 429 `rate_limited`: see [limits](security.md#limits)."
+    about: 'Maximum request rate',
+    more: "Bursts of up to one second's worth of requests are allowed. Requests over the limit are refused with 429 `rate_limited`: see [limits](security.md#limits)."
   },
   bandwidth: {
     ...limit('bytes per second', limits.bytesPerSecondMax),
     isOptional: true,
-    about: 'Limit on keys and values, read and written'
+    about: 'Maximum rate at which keys and values are read and written'
   },
   concurrency: {
     ...limit('requests in flight', limits.requestsInFlightMax),
     isOptional: true,
-    about: 'Limit on concurrent requests'
+    about: 'Maximum number of concurrent requests'
   },
-  watchers: { ...limit('open change feeds', limits.watchersMax), isOptional: true, about: 'Limit on change feeds' },
+  watchers: { ...limit('open change feeds', limits.watchersMax), isOptional: true, about: 'Maximum number of change feeds' },
   retention: {
     type: { kind: 'whole', max: 2 ** 31, unit: 'seconds' },
     default: 86_400,
     isOptional: true,
-    about: 'How long a consumer of changes may be away or behind without a gap',
-    more: 'The names of deleted keys stay that long in a followed bucket: see [changes](operate-feeds.md#retention).'
+    about: 'How long a consumer of changes can be disconnected or behind, and still resume without a gap',
+    more: 'If a bucket has consumers, the names of its deleted keys are kept for this long: see [changes](operate-feeds.md#retention).'
   },
   backlog: {
     type: { kind: 'whole', max: 2 ** 40, unit: 'bytes for each host' },
     default: 256 * 1024 * 1024,
     isOptional: true,
-    about: 'Limit on the list of changes that is kept for consumers',
-    more: 'A changed key takes about 60 bytes and its name. A consumer that is further behind gets a gap.'
+    about: 'Maximum size of the list of changes that is kept for consumers',
+    more: 'Each changed key takes about 60 bytes plus the length of its name. A consumer that falls further behind than this gets a gap.'
   },
   compression: {
     type: oneOf('none', 'deflate'),
     default: 'none',
-    about: 'Compression of new values, before they are sent to the replicas',
-    more: 'It applies from 512 bytes to 64 KiB, if it saves at least an eighth, and clients never see it. It is worth the CPU time for text of a few KB, or with a slow network. With `none`, hosts compress values later, on their disks.'
+    about: 'Whether new values are compressed before they are sent to the replicas',
+    more: 'Values from 512 bytes to 64 KiB are compressed if that saves at least an eighth of their size. Compression is transparent to clients. It is worth the CPU time for text of a few KB, or with a slow network. With `none`, hosts compress values later, when they store them on disk.'
   },
   type: {
     type: oneOf(...bucketTypes),
     default: 'plain',
     isOptional: true,
     about:
-      'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so until it is dropped',
+      'Type of the bucket. It can be changed while the bucket is empty, but a consistent bucket stays consistent until it is dropped',
     more: 'See [consistent buckets](consistency.md#consistent-buckets) and [values that merge](data-types.md).'
   },
   jobs: {
     type: oneOf('off', 'on'),
     default: 'off',
     isOptional: true,
-    about: 'Whether its values have jobs; it can be turned on in a consistent bucket, and stays so until that is dropped',
-    more: '`store.withJobs` sets it if the bucket is empty: see [jobs](jobs.md).'
+    about:
+      'Whether the bucket’s values can have jobs. It can be turned on only for a consistent bucket, and stays on until the bucket is dropped',
+    more: '`store.withJobs` turns it on if the bucket is empty: see [jobs](jobs.md).'
   },
   merge: {
     type: { kind: 'name', check: resolverNameFault },
@@ -283,6 +284,6 @@ export function resolverNameFault(name: unknown): Fault | undefined {
   const shown = JSON.stringify(name)?.slice(0, 80)
   return fault(
     'bad_request',
-    `${shown} is not a name for a merge function: use 1 to 64 of A-Z a-z 0-9 _ . -, beginning with a letter or digit`
+    `${shown} is not a name for a merge function: use 1 to 64 characters from A-Z a-z 0-9 _ . -, beginning with a letter or digit`
   )
 }

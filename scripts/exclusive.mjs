@@ -26,11 +26,11 @@ export async function exclusively(path, work) {
       evict(path, holder.text)
       continue
     }
-    if (!isReported) console.log(`Another set-up (process ${holder.pid}) is running in this folder: waiting for it.`)
+    if (!isReported) console.log(`Another setup (process ${holder.pid}) is running in this folder: waiting for it to finish.`)
     isReported = true
     if (Date.now() > deadline) {
       throw new SetUpError(
-        `Process ${holder.pid} has held ${path} for 20 minutes: stop it, or remove that file if the process is not a set-up, and try again.`
+        `Process ${holder.pid} has held ${path} for 20 minutes: stop it, or remove that file if the process is not a Carillon setup, and try again.`
       )
     }
     await wait(pollMs)

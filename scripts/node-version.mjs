@@ -5,7 +5,7 @@ import * as zlib from 'node:zlib'
 const [major, minor] = process.versions.node.split('.').map(Number)
 if (major < 20 || (major === 22 && minor === 7) || zlib.crc32 === undefined) {
   console.error(
-    `Carillon needs Node 20.15, or 22.2 or newer, except 22.7; this is ${process.version}. Install it from https://nodejs.org and try again.`
+    `Carillon needs Node 20.15+ or Node 22.2 or newer (except 22.7), but this is ${process.version}. Install a supported version from https://nodejs.org and try again.`
   )
   process.exit(1)
 }

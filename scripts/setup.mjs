@@ -18,7 +18,7 @@ export async function setUp(replaces = 'never') {
     const found = await findNatsServerPath()
     if (found !== undefined) return replaces === 'never' ? found : readyNatsServerPath(replaces)
   }
-  return withProgress('waiting for the other set-up', step =>
+  return withProgress('waiting for the other setup', step =>
     exclusively(join(root, '.setup', 'lock'), async () => {
       const startedMs = Date.now()
       let didWork = false

@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# From the root of the checkout: docker build -f deploy/compose/Dockerfile -t carillon:0.9.0 .
+# Build it from the root of the checkout: docker build -f deploy/compose/Dockerfile -t carillon:0.9.0 .
 FROM node:24-trixie-slim AS build
 WORKDIR /opt/carillon
 COPY package.json package-lock.json .npmrc ./
@@ -7,12 +7,12 @@ RUN npm ci
 COPY . .
 RUN node scripts/build.mjs && npm prune --omit=dev
 
-# Debian's nats-server has flaws that a host warns about.
+# Debian's nats-server is not used, because it has security flaws that hosts warn about.
 FROM nats:2.15.1-alpine AS nats
 
 FROM node:24-trixie-slim
 # tini reaps orphaned processes, which node would not do as the first process.
-# `carillon init` needs openssl, and a volume on Btrfs needs chattr of e2fsprogs.
+# `carillon init` needs openssl, and a volume on Btrfs needs chattr from e2fsprogs.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends e2fsprogs openssl tini \
     && rm -rf /var/lib/apt/lists/* \

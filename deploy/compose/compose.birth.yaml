@@ -1,4 +1,5 @@
-# For the first start only: host-1 founds the cluster. If it were used later, a host-1 that lost its volume would found a second cluster.
+# Use this file only for the first start, in which host-1 creates the cluster. If you used it later and host-1 had lost its volume,
+# host-1 would create a second cluster.
 services:
   host-1:
     environment:

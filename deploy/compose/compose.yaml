@@ -1,9 +1,9 @@
-# Three hosts on one machine. docs/compose.md explains how to create the files in ./secrets and how to found the cluster.
+# Three hosts on one machine. docs/compose.md explains how to create the files in ./secrets and how to start a new cluster.
 name: carillon
 
 x-host: &host
   image: carillon:0.9.0
-  # Only host-1 builds the image, since builds of one tag at the same time can fail.
+  # Only host-1 builds the image, because concurrent builds of the same tag can fail.
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 180s
@@ -22,14 +22,14 @@ x-host: &host
       - -e
       - "fetch('https://' + process.env.CARILLON_ADVERTISE + ':7170/healthz?ready', { signal: AbortSignal.timeout(5000 + 2 * performance.now()) }).then(a => process.exit(a.ok ? 0 : 1), () => process.exit(1))"
     interval: 10s
-    # Each check starts Node, which takes long on a slow machine. The limit of its request grows with that time.
+    # Each check starts Node, which can take a while on a slow machine. The request's timeout grows with that startup time.
     timeout: 60s
     retries: 6
     start_period: 600s
 
 x-settings: &settings
   CARILLON_BIND: 0.0.0.0
-  # For the health check, metrics and the console. It still answers when applications overload port 7070.
+  # Port for the health check, metrics and the console. It stays responsive when applications overload port 7070.
   CARILLON_OPS_PORT: "7170"
   CARILLON_DATA: /var/lib/carillon
   CARILLON_JOIN: host-1:7620,host-2:7620,host-3:7620
@@ -40,7 +40,7 @@ x-settings: &settings
   CARILLON_TLS_CA: /run/secrets/ca
   CARILLON_TLS_CERT: /run/secrets/certificate
   CARILLON_TLS_KEY: /run/secrets/key
-  # For the health check above.
+  # Used by the health check above.
   NODE_EXTRA_CA_CERTS: /run/secrets/ca
 
 services:

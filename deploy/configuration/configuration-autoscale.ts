@@ -102,7 +102,7 @@ export const autoscaleSettings = {
     key: 'autoscale.statefulSet',
     default: 'carillon',
     pattern: '^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$',
-    allowed: 'the name of a StatefulSet: 1 to 253 of a-z 0-9 - .',
+    allowed: 'the name of a StatefulSet: 1 to 253 characters from a-z 0-9 - .',
     onChange: applies(),
     description: 'Name of the hosts’ StatefulSet in this pod’s namespace. Used only with `autoscale.by: kubernetes`.'
   })

@@ -7,7 +7,7 @@ export const busSettings = {
     key: 'bus.servers',
     default: [],
     maxItems: 64,
-    allowed: 'a list of at most 64 of nats://HOST:PORT',
+    allowed: 'a list of at most 64 nats://HOST:PORT entries',
     onChange: applies('Hosts on different buses cannot reach each other, so move all of them together.'),
     description:
       'External NATS servers to use. If any address starts with `tls://`, TLS is required for all of them. If empty, each host runs its own nats-server.'

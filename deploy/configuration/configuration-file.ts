@@ -78,14 +78,14 @@ function excessIn(text: string): string | undefined {
   let [open, lines] = [0, 0]
   for (const [index, line] of text.split('\n').entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue
-    if (++lines > linesMax) return `has over ${linesMax} lines with settings: shorten it.`
+    if (++lines > linesMax) return `has more than ${linesMax} lines of settings: shorten it.`
     let deepest = line.match(/[-?:](?=\s|$)/g)?.length ?? 0
     for (const [bracket] of line.matchAll(/[[\]{}]/g)) {
       open = Math.max(0, open + (bracket === '[' || bracket === '{' ? 1 : -1))
       deepest = Math.max(deepest, open)
     }
     if (deepest > nestingMax)
-      return `is nested deeper than ${nestingMax} levels in line ${index + 1}: write one \`key: value\` per line.`
+      return `is nested deeper than ${nestingMax} levels on line ${index + 1}: write one \`key: value\` per line.`
   }
   return undefined
 }
@@ -95,7 +95,7 @@ function nonAsciiSpaceIn(text: string): string | undefined {
   for (const [index, line] of text.split('\n').entries()) {
     const [space] = /[\u00a0\u2000-\u200b\u202f\u3000]/.exec(line.replace(/(?:^|\s)#.*$/, '')) ?? []
     const code = space?.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
-    if (code !== undefined) return `has U+${code} instead of a space in line ${index + 1}: type a plain space.`
+    if (code !== undefined) return `has U+${code} instead of a space on line ${index + 1}: type a plain space.`
   }
   return undefined
 }

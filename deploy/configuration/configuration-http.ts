@@ -42,7 +42,7 @@ export const httpDoorSettings = {
       key: 'http.corsOrigins',
       default: [],
       maxItems: 64,
-      allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
+      allowed: 'a list of at most 64 https://HOST entries, in lower case and without a path, or *',
       onChange: applies(),
       description:
         'Origins whose web pages may call the HTTP interface (CORS). `*` allows all origins; pages must still send the token, if one is set. If empty, only the host’s own pages are allowed.'

@@ -21,9 +21,7 @@ export function printedSettings({ settings: values, sources }: Configuration): P
   })
 }
 
-/** The whole text of docs/configuration.md. */
-export function configurationDocument(): string {
-  return `# Configuration
+const introduction = `# Configuration
 
 <!-- Written by deploy/configuration/configuration-document.ts from deploy/configuration/configuration-schema.ts; a test keeps the two equal. Change the schema. -->
 
@@ -36,17 +34,30 @@ A host reads its settings from four places. Later ones override earlier ones:
 3. the environment, \`CARILLON_*\`
 4. the flags of \`carillon host\`
 
-A program that embeds a host passes its settings to \`startHost\`, under the names of the flags in camel case. It reads no file, and no \`CARILLON_*\` variable but \`CARILLON_NATS_SERVER\`. [start-host.md](start-host.md) has the details.
+A program that embeds a host passes its settings to \`startHost\`, using the flag names in camel case. \`startHost\` does not read a
+configuration file, and ignores all \`CARILLON_*\` variables except \`CARILLON_NATS_SERVER\`. See [start-host.md](start-host.md).
 
-\`carillon config print\` shows every value and its source (\`--json\` for programs; secrets are masked).
-\`carillon config check\` checks whether a host accepts the configuration: exit status 0, or 1 with one sentence for each problem. If it finds none, it says which file it has read, if any. Like a starting host, it warns of a size or time that is so small that it was probably meant in another unit.
-Both take the flags of \`carillon host\`. The error for an invalid value names its key, the value and what was expected; for an unknown key or flag it suggests the closest known one.
-\`CARILLON_*\` variables that do not resemble any setting are ignored, since Kubernetes sets some for a service named carillon. \`config check\` lists them.
+\`carillon config print\` shows every value and its source, with secrets masked. Add \`--json\` for machine-readable output.
 
-Lists are separated by commas in the environment and in flags.
+\`carillon config check\` checks whether a host would accept the configuration. If so, it exits with status 0 and reports which file
+it read, if any. Otherwise it prints one sentence for each problem and exits with status 1. Like a starting host, it warns if a
+size or duration is so small that it was probably meant in another unit.
 
-In a value of the file, \`\${NAME}\` stands for that environment variable, which must be set and not empty. \`\${NAME:-DEFAULT}\` has a default, and \`$\${\` is the text \`\${\`. Inside \`[…]\`, put such a value in quotes. In \`storage.keysCommand\`, the shell replaces variables.
-In a path from any source, \`~/\` is the home directory. If a path exists exactly as it is written, nothing in it is replaced.
+Both commands accept the flags of \`carillon host\`. The error for an invalid value shows the key, the value and what was expected.
+The error for an unknown key or flag suggests the closest known one. \`CARILLON_*\` variables that do not resemble any setting are
+ignored, because Kubernetes sets such variables for a service named carillon. \`config check\` lists the ignored variables.
+
+In environment variables and flags, separate the items of a list with commas.
+
+In the file, \`\${NAME}\` in a value is replaced by that environment variable, which must be set and not empty. Write
+\`\${NAME:-DEFAULT}\` to provide a default, and \`$\${\` for a literal \`\${\`. Inside \`[…]\`, put such a value in quotes. Variables in
+\`storage.keysCommand\` are expanded by the shell instead.
+
+In any path, \`~/\` stands for the home directory. If a path exists exactly as written, nothing in it is expanded.`
+
+/** The whole text of docs/configuration.md. */
+export function configurationDocument(): string {
+  return `${introduction}
 
 ## Settings
 
@@ -58,13 +69,15 @@ ${settings.map(paragraph).join('\n')}
 
 ## Change a setting
 
-A host reads its settings when it starts. If it has data and a value has changed, one of three things happens, also with \`openStore\`:
+A host reads its settings when it starts. If it already has data and a value has changed, one of three things happens. The same is
+true for \`openStore\`.
 
 - The new value **applies**.
-- The **stored value stays**, because it decides where data lies. The host logs a warning. Unless its value is the default, \`carillon doctor\` and the console show the finding \`setting_kept\`.
-- The start is **refused**, and the error names the stored value.
+- The **stored value stays**, because it determines where data is placed. The host logs a warning. Unless the configured value is
+  the default, \`carillon doctor\` and the console show the finding \`setting_kept\`.
+- The change is **refused**: the host does not start, and the error shows the stored value.
 
-The table above says which for every setting. These have exceptions or consequences:
+The last column of the table above shows which case applies to each setting. The following settings have exceptions or side effects:
 
 | setting | if changed | note |
 |---|---|---|
@@ -72,7 +85,8 @@ ${settings.flatMap(changeRow).join('\n')}
 
 ## Bucket properties
 
-\`carillon bucket set NAME PROPERTY=VALUE…\` and \`PUT /api/v1/buckets/NAME\` set these for one bucket. A setting above replaces the default.
+\`carillon bucket set NAME PROPERTY=VALUE…\` and \`PUT /api/v1/buckets/NAME\` set these properties for one bucket. Where the default
+names a setting, that setting of the host provides the default.
 
 | property | allowed | default | meaning |
 |---|---|---|---|
@@ -85,10 +99,14 @@ ${stringify({ name: 'a', data: '/var/lib/carillon', http: { port: 7070 }, nats: 
 \`\`\`
 
 ## Ports
-Port 0 means any free port. \`npm start\` gives host n the ports 7070 + n, 7420 + n, 7620 + n and 7820 + n, and the data directory ./data/dev/host-n. \`--base-port P\` changes the ports to P + n, P + 350 + n, P + 550 + n and P + 750 + n.
+
+Port 0 means any free port. \`npm start\` gives host n the ports 7070 + n, 7420 + n, 7620 + n and 7820 + n, and the data directory
+./data/dev/host-n. \`--base-port P\` changes the ports to P + n, P + 350 + n, P + 550 + n and P + 750 + n.
 
 ## Beyond loopback
-A \`bind\` beyond loopback (127.0.0.0/8, ::1, localhost) is refused unless every port uses TLS and requires credentials:
+
+If \`bind\` is not a loopback address (127.0.0.0/8, ::1, localhost), the host starts only if every port uses TLS and requires
+credentials:
 
 \`\`\`yaml
 bind: 0.0.0.0
@@ -101,16 +119,19 @@ tls:                                                 # carillon certificates DIR
   key: /etc/carillon/host-key.pem
 \`\`\`
 
-Put a secret either in its setting or in a file, not in both. A newline at the end of the file is ignored. \`config check\` also reads the files. On loopback all of this is optional, and a token can be used without TLS.
-For the credentials that each port requires, and files for systemd, Compose and Kubernetes, see [deployment.md](deployment.md).
+Put a secret either in its setting or in a file, not in both. A newline at the end of the file is ignored. \`config check\` also
+reads these files. On loopback all of this is optional, and a token can be used without TLS.
+
+See [deployment.md](deployment.md) for the credentials that each port requires, and for systemd, Compose and Kubernetes files.
 
 ## Other variables
+
 | variable | meaning |
 |---|---|
 | \`CARILLON_CONFIG\` | the configuration file, like \`--config\` |
 | \`CARILLON_SERVERS\` | default of \`--servers\` for every command that talks to a cluster |
-| \`CARILLON_CREDS\`, \`CARILLON_NKEY\`, \`CARILLON_INBOX_PREFIX\` | defaults of those commands on [your own NATS servers](own-nats.md) |
-| \`CARILLON_DEV_TOKEN\` | token of the local cluster that \`npm start\` runs; if unset, it requires no credentials and listens on loopback |
+| \`CARILLON_CREDS\`, \`CARILLON_NKEY\`, \`CARILLON_INBOX_PREFIX\` | defaults of \`--creds\`, \`--nkey\` and \`--inbox-prefix\`, for [your own NATS servers](own-nats.md) |
+| \`CARILLON_DEV_TOKEN\` | token of the local cluster that \`npm start\` runs; if unset, that cluster requires no credentials and listens on loopback |
 `
 }
 
@@ -131,8 +152,8 @@ function propertyRow({ name, type, default: usual, setting, about, more = '' }: 
 }
 
 function paragraph(setting: Setting): string {
-  const standard = setting.standard.map(name => `\`${name}\``).join(' or else ')
-  return `- **\`${setting.key}\`**: ${setting.description}${standard === '' ? '' : ` If it is not set, ${standard} applies.`}${setting.isSecret ? ' Secret: never printed or logged.' : ''}`
+  const standard = setting.standard.map(name => `\`${name}\``).join(' or, failing that, ')
+  return `- **\`${setting.key}\`**: ${setting.description}${standard === '' ? '' : ` If it is not set, ${standard} is used.`}${setting.isSecret ? ' This value is secret, and is never printed or logged.' : ''}`
 }
 
 /** A value as a table shows it. */

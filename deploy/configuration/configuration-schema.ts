@@ -23,7 +23,7 @@ export const hostSettingsSchema = Type.Object(
   {
     name: Type.String({
       pattern: '^(?!(client|all)$)[A-Za-z0-9_-]{1,64}$',
-      allowed: '1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all"',
+      allowed: '1 to 64 characters from A-Z a-z 0-9 _ -, except "client" and "all"',
       defaultText: "the machine's hostname",
       onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) with a new one.'),
       description:
@@ -32,7 +32,7 @@ export const hostSettingsSchema = Type.Object(
     cluster: Type.String({
       default: 'carillon',
       pattern: '^[A-Za-z0-9_-]{1,64}$',
-      allowed: '1 to 64 of A-Z a-z 0-9 _ -',
+      allowed: '1 to 64 characters from A-Z a-z 0-9 _ -',
       onChange: refused('To rename a cluster, restore a backup into a new one.'),
       description:
         'Name of the cluster, and the first token of every NATS subject. Hosts with a different cluster name are refused.'
@@ -40,7 +40,7 @@ export const hostSettingsSchema = Type.Object(
     data: Type.String({
       minLength: 1,
       maxLength: 4096,
-      allowed: 'a directory’s path',
+      allowed: 'the path of a directory',
       defaultText: './data/<name>',
       onChange: applies(
         'Move the directory while the host is stopped. With an empty directory, the host starts as if it had lost its disk.'
@@ -123,9 +123,9 @@ export const hostSettingsSchema = Type.Object(
       {
         default: [],
         maxItems: 64,
-        allowed: 'a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set',
+        allowed: 'a list of at most 64 HOST:ROUTEPORT entries, or [bus] if `bus.servers` is set',
         onChange: applies(
-          'A member stays in its cluster. A single host that is configured to join another cluster exits with an error.'
+          'A host that belongs to a cluster stays in it. A standalone host that is configured to join another cluster exits with an error.'
         ),
         description:
           'Addresses and route ports of hosts in the cluster to join. Only one of them has to be up. With `bus.servers`, use the word `bus` instead, and the host joins the cluster that it finds on those servers. If empty, or if the data directory has the file `founds-cluster`, a new host starts a new cluster.'
@@ -140,8 +140,8 @@ export const hostSettingsSchema = Type.Object(
         key: 'gateway.join',
         default: [],
         maxItems: 64,
-        allowed: 'a list of at most 64 of DC@HOST:GATEWAYPORT',
-        onChange: applies('A single host that is configured to join another cluster exits with an error.'),
+        allowed: 'a list of at most 64 DC@HOST:GATEWAYPORT entries',
+        onChange: applies('A standalone host that is configured to join another cluster exits with an error.'),
         description:
           'Hosts in the cluster’s other datacenters, each given by datacenter, address and gateway port. If this is set and `join` is not, this host is the first in its datacenter: it creates the datacenter’s ring and fetches all data.'
       }
@@ -160,7 +160,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'the name of a host',
       onChange: applies('It has no effect on a host that has joined the ring, so it can stay in the settings.'),
       description:
-        'The dead host whose place this new host takes. The replacement begins once that host has been down for a minute since this one started, and never if that host is seen running. Empty: this host joins as an additional host. See [Replace a host](recovery.md#replace-a-host).'
+        'The dead host whose place this new host takes. The replacement begins once this host has seen that host down for a minute. It does not take place if that host is seen running. If empty, this host joins as an additional host. See [Replace a host](recovery.md#replace-a-host).'
     }),
     healAfterMs: Type.Integer({
       default: 0,
@@ -185,7 +185,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: defaultZone,
       onChange: stays(
-        'It also stays if the host has lost its disk. There are two exceptions: the only host of a datacenter, and a new host that is waiting because of its zone, adopt any new zone other than the default. Any other spare adopts the new zone if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
+        'The stored zone is kept even if the host has lost its disk. Two kinds of host do adopt a new zone, unless it is the default: the only host of a datacenter, and a new host that is waiting because of its zone. Any other spare host adopts the new zone if you empty its data directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
@@ -193,7 +193,7 @@ export const hostSettingsSchema = Type.Object(
       default: 1,
       minimum: limits.weightMin,
       maximum: limits.weightMax,
-      onChange: stays('It also stays if the host has lost its disk. Change it with `carillon weight`.'),
+      onChange: stays('The stored weight is kept even if the host has lost its disk. Change it with `carillon weight`.'),
       description:
         'Share of the ring that the host takes when it joins, relative to the other hosts’ weights. Change it later with `carillon weight`.'
     }),
@@ -203,7 +203,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.dataThreadsMax,
       onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'),
       description:
-        'Number of data threads, which read and write keys. Each thread serves some of the partitions. With 0, the host uses one thread fewer than it has cores, limited to as many as fit in memory.'
+        'Number of data threads, which read and write keys. Each thread serves some of the partitions. With 0, the host uses one thread fewer than it has cores, but no more than fit in memory.'
     }),
     partitions: Type.Integer({
       default: 256,
@@ -246,7 +246,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
       onChange: applies(
-        'Before you lower it, run `carillon repair --wait`: earlier writes may have reached only their own quorum.'
+        'Before you lower it, run `carillon repair --wait`: earlier writes may not have reached every replica yet.'
       ),
       description:
         'Number of replicas that a read waits for (R), unless the bucket or the request overrides it. 0 means a quorum: N / 2 rounded down, plus 1.'
@@ -311,7 +311,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'keys of 32 bytes in base64, separated by commas',
       secret: true,
       onChange: applies(
-        'If stored records need a key that is missing, the host does not start. The same holds for keys from a file or a command.'
+        'If stored records need a key that is missing, the host does not start. This also applies to keys from a file or a command.'
       ),
       description:
         'Keys with which the host encrypts records on disk. The first key is used for encryption; the others are used only to decrypt older records. If empty, records are not encrypted. Generate a key with `openssl rand -base64 32`.'
@@ -325,7 +325,7 @@ export const hostSettingsSchema = Type.Object(
       key: 'storage.keysCommand',
       default: '',
       maxLength: 4096,
-      allowed: 'a command for sh',
+      allowed: 'a shell command',
       onChange: applies(),
       description:
         'Command that prints the encryption keys, as an alternative to `storage.keys`. For example, it can query a key management service. It runs at each start and on SIGHUP.'
@@ -474,9 +474,9 @@ export function textOf(value: unknown): string {
 }
 
 function port(what: string): { minimum: number; maximum: number; allowed: string; description: string } {
-  return { minimum: 0, maximum: 65_535, allowed: 'a port from 1 to 65535, or 0 for any that is free', description: what }
+  return { minimum: 0, maximum: 65_535, allowed: 'a port from 1 to 65535, or 0 for any free port', description: what }
 }
 
 function placeName(what: string): { pattern: string; allowed: string; description: string } {
-  return { pattern: '^[A-Za-z0-9_.-]{1,64}$', allowed: '1 to 64 of A-Z a-z 0-9 _ . -', description: what }
+  return { pattern: '^[A-Za-z0-9_.-]{1,64}$', allowed: '1 to 64 characters from A-Z a-z 0-9 _ . -', description: what }
 }

@@ -54,23 +54,29 @@ export function securityProblems(
       refuse(file, `${secret} (${sources[secret]}) and ${file} (${sources[file]}) are both set: set only one.`)
   }
   if ((checked.busUser === '') !== (checked.busPassword === ''))
-    refuse(checked.busUser === '' ? 'busUser' : 'busPassword', 'bus.user and bus.password go together: set both or neither.')
+    refuse(
+      checked.busUser === '' ? 'busUser' : 'busPassword',
+      'bus.user and bus.password must be used together: set both or neither.'
+    )
   const logins = (['busUser', 'busToken', 'busCredsFile', 'busNkeyFile'] as const).filter(name => checked[name] !== '')
   const login = logins.at(-1) ?? 'busUser'
-  if (logins.length > 1) refuse(login, `${logins.map(keyOf).join(' and ')} exclude each other: set only one.`)
+  if (logins.length > 1) refuse(login, `${logins.map(keyOf).join(' and ')} cannot be used together: set only one.`)
   else if (login !== 'busUser' && checked.busServers.length === 0)
     refuse(login, `${keyOf(login)} has no effect without bus.servers: set that as well.`)
   if ((checked.busTlsCert === '') !== (checked.busTlsKey === ''))
     refuse(
       checked.busTlsCert === '' ? 'busTlsCert' : 'busTlsKey',
-      'bus.tls.cert and bus.tls.key go together: set both or neither.'
+      'bus.tls.cert and bus.tls.key must be used together: set both or neither.'
     )
   const busTls = (['busTlsCa', 'busTlsCert', 'busTlsHandshakeFirst'] as const).find(name => Boolean(checked[name]))
   if (busTls !== undefined && checked.busServers.length === 0)
     refuse(busTls, `${keyOf(busTls)} has no effect without bus.servers: set that as well.`)
   const parts = (['tlsCa', 'tlsCert', 'tlsKey'] as const).filter(name => checked[name] === '')
   if (parts.length > 0 && parts.length < 3)
-    refuse(parts[0]!, `tls.ca, tls.cert and tls.key go together: set ${parts.map(keyOf).join(' and ')} as well, or none of them.`)
+    refuse(
+      parts[0]!,
+      `tls.ca, tls.cert and tls.key must be used together: set ${parts.map(keyOf).join(' and ')} as well, or none of them.`
+    )
   if (checked.tlsClients === 'certificate' && !hasTls(checked))
     refuse('tlsClients', 'tls.clients is "certificate", but TLS is off: set tls.ca, tls.cert and tls.key as well.')
   if (!isLoopback(checked.bind)) {
@@ -89,11 +95,11 @@ function beyondLoopback(checked: HostSettings, sources: Readonly<Partial<Record<
   if (clusterSecret === '' && clusterSecretFile === '' && busServers.length === 0)
     missing.push('a cluster secret (`carillon token > FILE`, then set clusterSecretFile)')
   if (isWildcard(bind) && (advertise === '' || isLoopback(advertise)))
-    missing.push('an address at which others reach this host (set advertise)')
+    missing.push('the address that other hosts and clients use to reach this host (set advertise)')
   if (missing.length === 0) return undefined
   return (
-    `bind is ${JSON.stringify(bind)} (${sources.bind}): beyond loopback every port needs TLS and credentials, but this configuration lacks ` +
-    `${missing.join('; ')}. Add what is missing (see docs/certificates.md), or bind 127.0.0.1.`
+    `bind is ${JSON.stringify(bind)} (${sources.bind}): any address other than loopback requires TLS and credentials on every port, but this configuration lacks ` +
+    `${missing.join('; ')}. Add what is missing (see docs/certificates.md), or set bind to 127.0.0.1.`
   )
 }
 

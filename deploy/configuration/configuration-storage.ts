@@ -18,7 +18,7 @@ export const storageSettings = {
     default: 0,
     minimum: 0,
     maximum: 1,
-    allowed: 'a share from 0 to 1, such as 0.9',
+    allowed: 'a fraction from 0 to 1, such as 0.9',
     onChange: applies(),
     description:
       'Fraction of the disk that clients may fill. Above this mark, clients can still read and delete, but new values are refused (`storage_full`) unless a quorum of the key’s owners has free space. They are also refused once any owner’s data has used a quarter of the space above the mark. Repair and rebalancing continue in the remaining space, so that you can add hosts. With 0, the host reserves 5 % of the disk, but no more than 2 GiB. With 1, writes are refused only when the disk is full.'

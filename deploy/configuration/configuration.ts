@@ -45,12 +45,12 @@ function expanded(
   if (isPath && /[~$]/.test(text) && existsSync(resolve(workingDirectory, text))) return text
   if ((isPath || setting.isSecret) && leftOver.test(text) && !(isInFile && text.startsWith('${')))
     throw new Unexpanded(
-      `looks like a variable or command that was not replaced: ${isInFile ? 'write ${NAME}' : 'give the value itself'}`
+      `looks like a variable or command that was not expanded: ${isInFile ? 'write ${NAME}' : 'give the value itself'}`
     )
   const filled = isInFile ? withVariables(text, environment) : text
   if (!isPath || !filled.startsWith('~')) return filled
   if (/^~(?:\/|$)/.test(filled)) return (environment['HOME'] || homedir()) + filled.slice(1)
-  throw new Unexpanded('begins with ~, but not with ~/: write the whole path')
+  throw new Unexpanded('begins with ~, but not with ~/: write the full path')
 }
 
 /** An empty variable is refused, too: an empty token would open the cluster to everyone. */
@@ -58,9 +58,9 @@ function withVariables(text: string, environment: Readonly<Record<string, string
   return text.replaceAll(reference, (found, name: string | undefined, fallback: string | undefined) => {
     if (found === '$${') return '${'
     if (name === undefined)
-      throw new Unexpanded('has a ${ that begins neither ${NAME} nor ${NAME:-DEFAULT}: write $${ for these characters')
+      throw new Unexpanded('contains a ${ that is not part of ${NAME} or ${NAME:-DEFAULT}: write $${ for a literal ${')
     const value = (Object.hasOwn(environment, name) && environment[name]) || fallback
-    if (value === undefined) throw new Unexpanded(`uses the variable ${name}, which is not set, or empty: set it`)
+    if (value === undefined) throw new Unexpanded(`uses the variable ${name}, which is unset or empty: set it`)
     return value
   })
 }
@@ -327,9 +327,9 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
   if (checked.autoscaleRemoves === 'any' && checked.autoscale !== 'event' && checked.autoscale !== 'off')
     refuse('autoscaleRemoves', `highest if \`autoscale.by\` is ${checked.autoscale}`)
   if (checked.replaces === checked.name)
-    refuse('replaces', 'the name of another host: a host that has lost its disk takes its own place again without this setting')
+    refuse('replaces', 'the name of another host: a host that has lost its disk returns to its own place without this setting')
   else if (checked.replaces !== '' && checked.join.length === 0)
-    refuse('replaces', 'empty unless `join` names running hosts, since this host would otherwise found a new cluster')
+    refuse('replaces', 'empty unless `join` names running hosts, since this host would otherwise create a new cluster')
   refuseGateways(checked, refuse)
   refuseSharedPorts(checked, refuse)
   problems.push(...securityProblems(checked, sources))
@@ -339,14 +339,14 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
 function refuseGateways(checked: HostSettings, refuse: (name: SettingName, why?: string) => void): void {
   if (checked.gatewayJoin.some(each => !isPort(each.slice(each.lastIndexOf(':') + 1)))) refuse('gatewayJoin')
   else if (checked.gatewayJoin.some(each => each.startsWith(`${checked.dc}@`)))
-    refuse('gatewayJoin', `hosts of other datacenters than ${checked.dc}, which is this host’s own: name those in join`)
+    refuse('gatewayJoin', `only hosts in other datacenters: list the hosts of this host’s datacenter (${checked.dc}) in join`)
 }
 
 function refuseSharedPorts(checked: HostSettings, refuse: (name: SettingName, why: string) => void): void {
   const taken = new Map<number, SettingName>()
   for (const name of ['httpPort', 'natsPort', 'routePort', 'monitorPort', 'gatewayPort', 'opsPort'] as const) {
     const other = taken.get(checked[name])
-    if (other !== undefined) refuse(name, `a port of its own: ${settings.find(each => each.name === other)!.key} has this one`)
+    if (other !== undefined) refuse(name, `a port of its own: ${settings.find(each => each.name === other)!.key} uses this one`)
     else if (checked[name] !== 0) taken.set(checked[name], name)
   }
 }
@@ -369,12 +369,12 @@ function mistyped(setting: Setting, value: unknown, source: string): Configurati
   if (value === null) return because(`has no value: expected ${setting.allowed}`)
   const isScalar = typeof value === 'number' || typeof value === 'boolean'
   if (isScalar && setting.type === 'string' && (setting.isSecret || allows(schema, String(value))))
-    return because(`is${shown} a ${typeof value}, but must be text: put it in quotes`)
+    return because(`is${shown} a ${typeof value}, but must be a string: put it in quotes`)
   if (typeof value !== 'string' || !allows(schema, valueOf(setting, value))) return undefined
   return because(
     setting.type === 'array'
-      ? `is${shown} a text, but must be a list: put it in [brackets]`
-      : `is${shown} a text, but must be a ${setting.type === 'boolean' ? 'boolean' : 'number'}: remove the quotes`
+      ? `is${shown} a string, but must be a list: put it in [brackets]`
+      : `is${shown} a string, but must be a ${setting.type === 'boolean' ? 'boolean' : 'number'}: remove the quotes`
   )
 }
 

@@ -20,12 +20,12 @@ export function logInto(logger: HostLogger, { name }: Pick<HostSettings, 'name'>
   const given = logger as Partial<HostLogger> | null
   if ((['info', 'warn', 'error'] as const).some(severity => typeof given?.[severity] !== 'function')) {
     const text =
-      'log is not a logger: give an object with the methods info, warn and error, such as a pino logger or the console.'
+      'log is not a logger: pass an object with the methods info, warn and error, such as a pino logger or the console.'
     throw new ConfigurationError([{ key: 'log', source: 'given', text }])
   }
   let hasFailed = false
   const failed = (error: unknown): void => {
-    if (!hasFailed) process.emitWarning(`the logger of host ${name} failed, and lines are lost: ${String(error)}`)
+    if (!hasFailed) process.emitWarning(`the logger of host ${name} failed, so log lines are being lost: ${String(error)}`)
     hasFailed = true
   }
   const at =

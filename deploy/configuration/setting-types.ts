@@ -50,7 +50,7 @@ export function filePath<Change extends SettingChange>(onChange: Change, what: s
     ...(key === undefined ? {} : { key }),
     default: '',
     maxLength: 4096,
-    allowed: 'a file’s path',
+    allowed: 'the path of a file',
     description: `${what} A relative path is resolved from the working directory.`
   })
 }

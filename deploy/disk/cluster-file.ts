@@ -43,7 +43,7 @@ export function departureOf(directory: string, uid: number): string | undefined 
     ?.members.find(member => member.uid === uid)?.state
   if (state === undefined || !isGone(state)) return undefined
   const what = state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
-  return `it ${what}. To let it join again, move ${directory} away, or use another directory`
+  return `it ${what}. To let it join again, move ${directory} elsewhere, or use another directory`
 }
 
 /** As `departureOf`, for a host that has just ended, and only if an operator removed it. After healing, it may start again. */
@@ -92,7 +92,7 @@ export function renamingOf({ settings: { name, data, cluster }, sources }: Confi
   const parent = dirname(data)
   const [other] = hostsIn(parent, cluster)
   if (other === undefined) return undefined
-  return `${data} is new, but ${join(parent, other)} holds the data of host ${other}, and the default name follows the machine's hostname. To continue with that data, add --name ${other}. To start an empty host beside it, add --name ${name}`
+  return `${data} is new, but ${join(parent, other)} holds the data of host ${other}, and the default name comes from the machine's hostname. To continue with that data, add --name ${other}. To start a second, empty host, add --name ${name}`
 }
 
 /** Names of the cluster's hosts whose default directories are in `parent`. What cannot be read is left out. */

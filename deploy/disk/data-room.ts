@@ -30,7 +30,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
   if (free < startBytesMin)
     throw new HostStartError(
       'disk_full',
-      `the disk of ${directory} is full: ${free} bytes are free, but a start needs ${startBytesMin}; free some space`
+      `the disk of ${directory} is full: ${free} bytes are free, but the host needs ${startBytesMin} to start; free some space`
     )
   return isReleased
 }
@@ -53,7 +53,7 @@ function failureOf(error: unknown, path: string, option: string): HostStartError
     new HostStartError('data_unusable', `${text}, or choose another directory with ${option}`, { cause: error })
   if (is('ENOSPC', 28)) return full(`the disk of ${path} is full: free some space`)
   if (is('EDQUOT', 122)) return full(`the disk quota for ${path} is used up: free some space, or raise it`)
-  if (is('EROFS', 30)) return unusable(`${path} is on a read-only file system: mount it for writing`)
+  if (is('EROFS', 30)) return unusable(`${path} is on a read-only file system: mount it read-write`)
   if (is('EACCES', 'EPERM', 13, 1))
     return unusable(`this user may not write to ${path}: change its owner to user ${process.getuid?.() ?? ''}`)
   if (is('ENOTDIR', 'EEXIST'))

@@ -99,13 +99,16 @@ export class DiskWatch {
     if (this.isOver) this.#overMs = clock.now()
     if (allowsSame(before, this.#room)) return
     const figures = { bytes: sample.bytes, free: sample.freeBytes, kept }
-    if (!this.isOver) log.info(figures, 'the disk has room again, and clients may write')
+    if (!this.isOver) log.info(figures, 'the disk has enough free space again, and clients can write')
     else if (before.fullShare === 0)
       log.error(figures, 'the disk is above its high-water mark, so new values may be refused: run carillon doctor')
     if (this.blocksPuts && !before.blocksPuts)
       log.error(figures, 'this host’s data fills its disk, so all hosts refuse new values for its keys: run carillon doctor')
     if (this.#room.declinesValues && !before.declinesValues)
-      log.error(figures, 'the disk has room only for deletes, so this host falls behind the other owners: free space')
+      log.error(
+        figures,
+        'the disk is so full that only deletes are stored, so this host is falling behind the other owners: free some space'
+      )
   }
 
   async #report(): Promise<void> {
@@ -115,7 +118,7 @@ export class DiskWatch {
       this.#reported = this.#room
     } catch (error) {
       if (this.#reported !== undefined)
-        log.warn({ error: errorText(errorOf(error)) }, 'a data thread did not hear of the high-water mark: trying again')
+        log.warn({ error: errorText(errorOf(error)) }, 'a data thread could not be notified of the disk’s free space: retrying')
       this.#reported = undefined
     }
   }

@@ -65,7 +65,7 @@ export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling
     const [has, takes] = [left, needed].map(bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`)
     throw new HostStartError(
       'address_space',
-      `${has} of address space are left to this process, but a host with ${threads === 1 ? 'one data thread' : `${threads} data threads`} needs ${takes}: raise the limit (ulimit -v)${threads === 1 ? '' : `, or set ${spelled('threads')} lower`}`
+      `${has} of address space is available to this process, but a host with ${threads === 1 ? 'one data thread' : `${threads} data threads`} needs ${takes}: raise the limit (ulimit -v)${threads === 1 ? '' : `, or set ${spelled('threads')} lower`}`
     )
   }
 }
@@ -87,7 +87,7 @@ export async function takenPorts(host: HostSettings, spelled: (name: SettingName
     const own = { port: host.httpThreadsPort + thread, use: `HTTP of data thread ${thread}, ${spelled('httpThreadsPort')}` }
     const other = wanted.find(({ port }) => port.port === own.port)?.port
     if (other === undefined) wanted.push({ port: own, bind: host.bind })
-    else problems.push(`port ${own.port} (${own.use}) is also that of ${other.use}`)
+    else problems.push(`port ${own.port} (${own.use}) is also used for ${other.use}`)
   }
   for (const { port, bind } of wanted) {
     const problem = await portProblem([port], bind)
@@ -96,7 +96,7 @@ export async function takenPorts(host: HostSettings, spelled: (name: SettingName
   for (const link of linkPortsOf(host, thread => `data thread ${thread}, ${spelled('linksPort')}`)) {
     const other = wanted.find(({ port }) => port.port === link.port)?.port
     const problem =
-      other === undefined ? await portProblem([link], host.bind) : `port ${link.port} (${link.use}) is also that of ${other.use}`
+      other === undefined ? await portProblem([link], host.bind) : `port ${link.port} (${link.use}) is also used for ${other.use}`
     if (problem !== undefined) problems.push(problem)
   }
   return problems

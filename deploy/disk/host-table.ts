@@ -55,7 +55,7 @@ export class HostTable {
     this.#log = log
     metrics.observe('table_failures_total', 'Failed attempts to write to the table', () => writer.figures().failures)
     this.space = new TableSpace({ directory, writer, log, metrics, restateVersion, tellStores: order => this.#tellStores(order) })
-    const postponed = 'Parts of the table that keep their free space because memory is short'
+    const postponed = 'Parts of the table whose compaction is postponed because memory is low'
     metrics.observe('part_compactions_postponed', postponed, () => this.#upkeep?.postponedParts ?? 0)
     const peerBytes = (): number[] => ownersBeside(directory).flatMap(({ healing }) => healing?.disk?.dataBytes ?? [])
     const sizes = { divideBytes, highWater: settings.storageHighWater, memoryBytes: writer.memoryBytes, peerBytes }
@@ -75,7 +75,7 @@ export class HostTable {
     if (map.inPieces)
       log.warn(
         { left: addressSpaceLeft() },
-        'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
+        'address space is limited, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
     const packing = { restateVersion, ...packingReports(log, metrics) }
     const { writer, report } = await startTableWriter({
@@ -88,7 +88,7 @@ export class HostTable {
       packing,
       partLosses
     })
-    if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
+    if (report.segments > 0) log.info({ ...report }, 'the commit log of the previous run was replayed into the table')
     reportCompression(writer, metrics)
     reportBudget(writer, metrics)
     return new HostTable(terms, writer, log)
@@ -201,11 +201,11 @@ function packingReports(log: Log, metrics: Metrics): Pick<PackingHost, 'repaired
   return {
     repaired(bucket) {
       repairs.add()
-      log.warn({ bucket }, 'a copy of a dictionary was damaged, and is repaired: check the disk')
+      log.warn({ bucket }, 'a copy of a dictionary was damaged and has been repaired: check the disk')
     },
     postponed(error) {
       failures.add()
-      if (!hasWarned) log.warn({ error: errorOf(error).message }, 'a dictionary cannot be written, and is retried later')
+      if (!hasWarned) log.warn({ error: errorOf(error).message }, 'a dictionary could not be written: retrying later')
       hasWarned = true
     }
   }
@@ -214,7 +214,7 @@ function packingReports(log: Log, metrics: Metrics): Pick<PackingHost, 'repaired
 function reportBudget(writer: TableWriter, metrics: Metrics): void {
   const figure = (name: string, help: string, read: (figures: TableWriter['diskBudget']['figures']) => number): void =>
     metrics.observe(name, help, () => read(writer.diskBudget.figures))
-  figure('disk_budget_rate', 'Requests a second that background work may send to the disk', ({ rate }) => Math.round(rate))
+  figure('disk_budget_rate', 'Requests per second that background work may send to the disk', ({ rate }) => Math.round(rate))
   figure('disk_budget_spent_total', 'Requests that background work has sent to the disk', ({ spent }) => Math.round(spent))
   figure(
     'disk_budget_held_seconds_total',
@@ -225,7 +225,7 @@ function reportBudget(writer: TableWriter, metrics: Metrics): void {
 }
 
 function reportCompression(writer: TableWriter, metrics: Metrics): void {
-  const records = 'Records of 512 bytes and more that no dictionary shrank enough, by whether they were deflated'
+  const records = 'Records of 512 bytes or more that no dictionary compressed well enough, by whether they were deflated'
   const outcomes = ['smaller', 'left', 'skipped'] as const
   for (const outcome of outcomes)
     metrics.observe('table_records_compressed_total', records, () => writer.compressionFigures()[outcome], { outcome })

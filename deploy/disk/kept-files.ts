@@ -34,7 +34,7 @@ export function keepFiles(
     for (const { path, content, stats } of held.changedFiles()) {
       replaceFile(path, content, stats.mode & 0o777)
       rewrites.add()
-      log.warn({ path }, 'a file was removed or changed, and is written again: keep other programs out of the data directory')
+      log.warn({ path }, 'a file was removed or changed, and has been rewritten: keep other programs out of the data directory')
     }
   }
   let failure: Error | undefined
@@ -44,7 +44,7 @@ export function keepFiles(
     const isKnown = failure !== undefined
     failure = failureOf(rewrite)
     if (failure !== undefined && !isKnown)
-      log.error({ error: failure.message }, 'a file was removed or changed, and cannot be written again: retrying')
+      log.error({ error: failure.message }, 'a file was removed or changed, and cannot be rewritten: retrying')
     saves?.catchUp()
   }
   const tick = (): void => {

@@ -33,10 +33,14 @@ export class LogDamage implements DamageListener {
     const { metrics } = options
     metrics.observe(
       'log_damaged_files',
-      'Kept segments of the commit log that have lost flushed writes',
+      'Damaged commit log segments that lost flushed writes and are still on disk',
       () => this.facts().files
     )
-    metrics.observe('log_repairs_total', 'Damaged segments of the commit log that lost no write', () => this.#repaired)
+    metrics.observe(
+      'log_repairs_total',
+      'Damaged segments of the commit log from which no writes were lost',
+      () => this.#repaired
+    )
   }
 
   lost(damage: readonly string[]): void {
@@ -50,7 +54,7 @@ export class LogDamage implements DamageListener {
   repaired(damage: readonly string[]): void {
     this.#options.log.warn(
       { damage: damage[0], places: damage.length },
-      'the commit log was damaged, but lost no write: check the disk'
+      'the commit log was damaged, but no writes were lost: check the disk'
     )
     if (++this.#repaired === 1) this.#warn({ ...this.facts(), files: 0 })
   }
@@ -58,7 +62,7 @@ export class LogDamage implements DamageListener {
   unsaved(failures: readonly string[]): void {
     const { log, warn, data } = this.#options
     const text =
-      'acknowledged writes may be lost, because files of the commit log are gone or damaged, and cannot be written again'
+      'acknowledged writes may be lost, because files of the commit log are missing or damaged, and cannot be rewritten'
     log.error({ damage: failures[0], places: failures.length }, text)
     warn(`in ${data}, ${text}`)
   }

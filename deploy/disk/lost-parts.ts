@@ -26,7 +26,11 @@ export class LostParts implements PartLosses {
 
   constructor(options: LostPartsOptions) {
     this.#options = options
-    options.metrics.observe('table_damaged_parts', 'Kept files of parts that were replaced by empty ones', () => this.kept)
+    options.metrics.observe(
+      'table_damaged_parts',
+      'Damaged parts of the table that were replaced by empty ones and are still on disk',
+      () => this.kept
+    )
   }
 
   get hasCopies(): boolean {
@@ -49,7 +53,7 @@ export class LostParts implements PartLosses {
     renew()
     log.error(
       { fault: faults[0], parts: faults.length },
-      'parts of the table cannot be used: the host goes on with the records that it can read, and takes a new identity'
+      'parts of the table cannot be used: the host continues with the records that it can read, and takes a new identity'
     )
     for (const { detail, remedy } of partFindings(faults.length)) warn(`in ${data}, ${detail}: ${remedy}`)
   }

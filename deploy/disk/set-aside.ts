@@ -64,7 +64,7 @@ export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
   assert(copiesIn(data).length === 1 && !existsSync(tableDirectory(data)), 'a host returns with no records, and one copy aside')
   log.warn(
     { formerly: row.uid, folder: copy, bytes: bytesOf([copy]) },
-    'the cluster has healed without this host, which joins again as a new, empty member: its old data is set aside, and may be deleted'
+    'the cluster has healed without this host, so it rejoins as a new, empty member: its old data has been set aside, and may be deleted'
   )
 }
 
@@ -92,7 +92,7 @@ export function watchSetAside(data: string, log: Log): (roomBytes: number) => Pr
     const left = copies.filter(copy => existsSync(copy))
     if (left.length === 0) return
     await Promise.all(left.map(deleteCopy)).then(
-      () => log.warn(fields, 'the data that was set aside is deleted, since the disk is short of room'),
+      () => log.warn(fields, 'the data that was set aside has been deleted, because the disk is low on space'),
       (error: Error) =>
         log.error({ error: error.message, ...fields }, 'the data that was set aside cannot be deleted: delete it by hand')
     )

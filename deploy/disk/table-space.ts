@@ -55,7 +55,7 @@ export class TableSpace {
     metrics.observe('data_free_bytes', 'Bytes that are free inside those files', () => writer.reusableBytes)
     metrics.observe('data_saved_bytes', 'Bytes by which compression has shrunk the stored records', () => writer.savedBytes)
     metrics.observe('table_parts', 'Files into which the table is divided; 0 if it is one', () => writer.parts.length)
-    metrics.observe('table_parts_memory_bytes', 'The most memory that those parts keep', () =>
+    metrics.observe('table_parts_memory_bytes', 'Maximum memory that the parts of the table use', () =>
       partsMemoryBytes(writer.parts.length)
     )
     const counters = (name: string, help: string) => ({
@@ -63,7 +63,7 @@ export class TableSpace {
       failed: metrics.counter(name, help, { outcome: 'failed' })
     })
     this.#ended = counters('compactions_total', 'Compactions that have ended')
-    this.#partsEnded = counters('part_compactions_total', 'Compactions that parts of the table have begun by themselves')
+    this.#partsEnded = counters('part_compactions_total', 'Automatic compactions of parts of the table')
   }
 
   /** Reads only the sizes of a few files, and the table's counts. If the folders cannot be read, the last sizes count. */
@@ -120,7 +120,7 @@ export class TableSpace {
     if (this.isBusy) {
       const isSame =
         (packing ?? this.#last!.packing) === this.#last!.packing && (divide ?? this.#last!.divide) === this.#last!.divide
-      return isSame ? this.state() : fault('bad_request', 'another kind of compaction is running: wait for its end', refused)
+      return isSame ? this.state() : fault('bad_request', 'another kind of compaction is running: wait for it to finish', refused)
     }
     const moved = failureOf(() => writer.check())
     if (moved !== undefined) return fault('storage_failed', `${moved.message}: move it back first`, refused)
@@ -139,7 +139,7 @@ export class TableSpace {
       ...(divide && { divide })
     }
     this.#last = begun
-    log.info({ packing, ...before }, divides ? 'the table is being divided into parts' : 'a compaction begins')
+    log.info({ packing, ...before }, divides ? 'the table is being divided into parts' : 'a compaction has started')
     this.#idle = this.#idle
       .then(() => this.#run(begun, divides))
       .then(
@@ -167,7 +167,7 @@ export class TableSpace {
     const failure = await ended
     this.#partsEnded[failure === undefined ? 'done' : 'failed'].add()
     if (failure !== undefined && !this.#hasPartFailed)
-      this.#parts.log.warn({ part, error: failure.message }, 'a part of the table cannot be compacted, which is retried later')
+      this.#parts.log.warn({ part, error: failure.message }, 'a part of the table could not be compacted: retrying later')
     this.#hasPartFailed = failure !== undefined
     return failure === undefined
   }
@@ -199,7 +199,7 @@ export class TableSpace {
     const progress = (share: number): void => {
       const { freeBytes, keptBytes } = roomForCopy(directory)
       if (freeBytes + writer.evenlyReusableBytes(freeBytes) < keptBytes)
-        throw new Error(`only ${bytesText(freeBytes)} of the disk were left: free some space, and try again`)
+        throw new Error(`only ${bytesText(freeBytes)} of disk space was left: free some space, and try again`)
       this.#last = { ...begun, done_share: share / 2 }
     }
     await writer.repack(begun.packing === 'on', progress, tellStores)
@@ -231,7 +231,7 @@ export class TableSpace {
 
   /** The compaction that is running, or the last one. */
   state(): CompactionState | Fault {
-    if (this.#last === undefined) return fault('not_found', 'there was no compaction since this host started')
+    if (this.#last === undefined) return fault('not_found', 'no compaction has run since this host started')
     return this.isBusy ? { ...this.#last, done_share: this.#doneShare } : this.#last
   }
 
@@ -245,7 +245,11 @@ export class TableSpace {
 
   #packingRefusal(packing: Packing | undefined): Fault | undefined {
     if (packing !== 'on' || this.#parts.writer.canPack) return undefined
-    return fault('bad_request', 'storage.compression is none, so the host packs nothing: set it to deflate first', refused)
+    return fault(
+      'bad_request',
+      'storage.compression is none, so the host does not pack records: set it to deflate first',
+      refused
+    )
   }
 
   #refusal(divides: boolean): Fault | undefined {
@@ -276,10 +280,10 @@ export class TableSpace {
     const { freeBytes, keptBytes } = roomForCopy(this.#parts.directory, copyBytes)
     const size = copyBytes + keptBytes
     if (size <= freeBytes) return undefined
-    const needs = `a compaction needs ${bytesText(copyBytes)} for a copy of ${what} and ${bytesText(keptBytes)} for writes meanwhile`
+    const needs = `a compaction needs ${bytesText(copyBytes)} for a copy of ${what} and ${bytesText(keptBytes)} for concurrent writes`
     // Deletes make the copy smaller, but free nothing outside the table's files.
     const wouldEmptyFit = roomForCopy(this.#parts.directory, 0).keptBytes < freeBytes
-    const others = wouldEmptyFit ? ', enlarge the disk, or delete keys first' : ' of other files, or enlarge the disk'
+    const others = wouldEmptyFit ? ', enlarge the disk, or delete keys first' : ' by deleting other files, or enlarge the disk'
     const remedy = `free ${bytesText(size - freeBytes)}${others}`
     const detail = `${needs}, but the disk has only ${bytesText(freeBytes)} free: ${remedy}`
     return fault('storage_full', detail, { size, limit: freeBytes, outcome: 'refused' })

@@ -94,7 +94,7 @@ export class TableUpkeep {
   }
 
   #cannotLook({ message }: Error): false {
-    if (this.#failures === 0) this.#parts.log.warn({ error: message }, 'the table’s upkeep has failed, and is retried later')
+    if (this.#failures === 0) this.#parts.log.warn({ error: message }, 'table maintenance failed: retrying later')
     this.#obstacle = message
     return false
   }
@@ -159,7 +159,10 @@ export class TableUpkeep {
     const partsMax = compactedPartsMax(memoryBytes)
     if (this.#compacted.has(part) || this.#compacted.size < partsMax) return true
     if (!this.#hasLackedMemory)
-      log.warn({ parts: partsMax }, 'memory is short, so further parts of the table keep their free space: restart the host')
+      log.warn(
+        { parts: partsMax },
+        'memory is low, so no more parts of the table will be compacted automatically: restart the host'
+      )
     this.#hasLackedMemory = true
     return false
   }

@@ -161,7 +161,10 @@ export class GuestDoor {
       recordGuest(host.data, guest, { process, opening: store.opening })
       return store.opening
     } catch (error) {
-      this.#failed({ error: String(error) }, 'a store could not be recorded, so its locks may expire later')
+      this.#failed(
+        { error: String(error) },
+        'a program that shares the store could not be registered on disk, so its locks may take longer to expire'
+      )
       return undefined
     }
   }
@@ -179,7 +182,10 @@ export class GuestDoor {
     if (guest === undefined || sendPacket(guest.socket, { kind: 'frame', flush: 0, thread: sender, bytes })) return
     if (guest.hasOverflowed || !guest.socket.writable) return
     guest.hasOverflowed = true
-    this.#failed({ guest: address, limit: backlogBytesMax }, 'a store does not read, so messages to it are dropped')
+    this.#failed(
+      { guest: address, limit: backlogBytesMax },
+      'a program that shares the store is not reading its messages, so they are being dropped'
+    )
   }
 
   #failed(fields: Parameters<Log['warn']>[0], text: string): void {

@@ -75,7 +75,7 @@ export class HolderSearch {
         refusal = error
       }
     }
-    const text = `the process that holds ${this.#data} has not answered for ${searchMsMax / 1000} s: resume it, or end it`
+    const text = `the process that holds ${this.#data} has not answered for ${searchMsMax / 1000} s: resume or terminate that process`
     throw refusal ?? new HostStartError('data_in_use', text)
   }
 

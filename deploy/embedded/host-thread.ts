@@ -68,7 +68,7 @@ export class HostThread {
     this.opened = new Promise((resolve, reject) => {
       this.#open = resolve
       void this.exited.then(error =>
-        reject(error ?? new HostStartError('failed', `the store in ${host.data} ended while it opened`))
+        reject(error ?? new HostStartError('failed', `the store in ${host.data} stopped while it was being opened`))
       )
     })
   }

@@ -21,7 +21,10 @@ export function saveSettings(settings: HostSettings, log: Log): void {
   try {
     if (!existsSync(path) || readFileSync(path, 'utf8') !== text) replaceFile(path, text)
   } catch (error) {
-    log.warn({ path, error: (error as Error).message }, 'the settings cannot be saved, so commands with --data may use others')
+    log.warn(
+      { path, error: (error as Error).message },
+      'the settings cannot be saved, so commands with --data may use different ones'
+    )
   }
 }
 

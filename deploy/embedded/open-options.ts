@@ -61,7 +61,7 @@ export function openSettings(options: OpenOptions, role: 'program' | 'command' =
   ])
   const { data, name, log } = options
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
-  if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
+  if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a string')
   const isShared = flag('shared', options.shared) === true
   const { timeoutMs = isShared ? limits.sharedTimeoutMsDefault : undefined } = options
   const requestLimits = requestLimitsOf({ ...options, timeoutMs })

@@ -45,7 +45,7 @@ export interface StoreParts {
  */
 export async function openShared(settings: OpenSettings): Promise<StoreParts> {
   prepareFolder(settings.host.data)
-  const search = new HolderSearch(settings, error => warn(settings, `has failed, and starts again: ${error.message}`))
+  const search = new HolderSearch(settings, error => warn(settings, `has failed and is restarting: ${error.message}`))
   let store: SharedStore | undefined
   try {
     const first = await search.connect()
@@ -145,7 +145,7 @@ class SharedStore implements StoreParts {
     let connection: HolderConnection | undefined = first
     while (connection !== undefined && !core.isClosed) {
       const disagreement = this.#agree(connection.welcome)
-      if (disagreement !== undefined) report('has a new holder, whose options now apply', disagreement)
+      if (disagreement !== undefined) report('is now held by another process, whose options apply', disagreement)
       this.#frames.use(connection)
       core.resume()
       for (const act of this.#waitingActs.splice(0)) this.note(act)
@@ -155,7 +155,7 @@ class SharedStore implements StoreParts {
       // Drops the messages that are encoded but not sent. The core sends them again, and they must not arrive twice.
       this.#bus.flush()
       core.suspend(lastFlush, `process ${connection.welcome.pid}, which held the store, ended before it answered`)
-      const next = this.#reconnect(error => report('has no holder, so calls time out', error))
+      const next = this.#reconnect(error => report('is not held by any process, so calls time out', error))
       this.#connected = next
       connection = await next
     }

@@ -69,7 +69,7 @@ export function disagreementOf(
   const problems = differences.map(([key, here, there]) => ({
     key,
     source: 'openStore',
-    text: `${key} is ${String(here)}, but process ${pid} has ${settings.data} open with ${String(there)}: give the same options, or close all of its stores first`
+    text: `${key} is ${String(here)}, but process ${pid} has ${settings.data} open with ${String(there)}: pass the same options, or close all stores on this directory first`
   }))
   return problems.length === 0 ? undefined : new ConfigurationError(problems)
 }

@@ -36,7 +36,10 @@ export class HostActors {
       if (isFault(place)) return place
       const { thread, name } = place
       if (thread === 'main' && mutatingOrders.includes(order.what))
-        return fault('bad_request', `main.${name} carries out such orders itself: restart the host instead`)
+        return fault(
+          'bad_request',
+          `main.${name} cannot be controlled this way, because it executes these commands itself: restart the host instead`
+        )
       const answer = await this.#options.order(thread, { actor: name, order })
       return isFault(answer) ? answer : { actor: `${thread}.${name}`, answer }
     } catch (error) {
@@ -52,11 +55,14 @@ export class HostActors {
     const [first, ...others] = threads
     if (first === undefined) {
       const shown = JSON.stringify(named.slice(0, 130))
-      return fault('not_found', `${this.#options.host} has no actor ${shown}: name it as carillon actors --all does`)
+      return fault('not_found', `${this.#options.host} has no actor ${shown}: use a name from carillon actors --all`)
     }
     if (others.length === 0) return { thread: first, name }
     const places = [...threads].slice(0, threadsListedMax).map(each => `${each}.${name}`)
-    return fault('bad_request', `${threads.size} threads have an actor ${name}: name one of them, such as ${places.join(', ')}`)
+    return fault(
+      'bad_request',
+      `${threads.size} threads have an actor named ${name}: choose one of them, such as ${places.join(', ')}`
+    )
   }
 }
 

@@ -66,13 +66,13 @@ export class HostRecorder {
   async begin({ seconds, actors, bytesMax }: RecordingRequest): Promise<RecordingState | Fault> {
     const { host, clock, log } = this.#options
     if (this.#isBeginning || this.#last?.parts.length === 0)
-      return fault('already_running', `${host} is being recorded, and makes one recording at a time: end it, or wait for it`)
+      return fault('already_running', `${host} is already being recorded: stop that recording, or wait for it to finish`)
     if (!(seconds >= 1 && seconds <= limits.recordingSecondsMax))
       return fault('bad_request', `seconds is ${seconds}: expected 1 to ${limits.recordingSecondsMax}`)
     if (!(bytesMax >= limits.recordingBytesMin && bytesMax <= limits.recordingBytesMax))
       return fault(
         'bad_request',
-        `the limit of the recording is ${bytesMax} bytes: expected ${limits.recordingBytesMin} to ${limits.recordingBytesMax}`
+        `the size limit of the recording is ${bytesMax} bytes: expected ${limits.recordingBytesMin} to ${limits.recordingBytesMax}`
       )
     this.#isBeginning = true
     try {
@@ -94,8 +94,8 @@ export class HostRecorder {
       }
       this.#last = recording
       for (const { name, names, memory } of threads) await this.#options.order(name, { what: 'begin', names, memory })
-      log.warn({ id, seconds, actors: recording.actors.length }, 'an operator records actors of this host')
-      this.#timers.push(clock.after(seconds * 1_000, () => void this.#end(recording, 'the time was over', 'complete')))
+      log.warn({ id, seconds, actors: recording.actors.length }, 'an operator has started recording actors on this host')
+      this.#timers.push(clock.after(seconds * 1_000, () => void this.#end(recording, 'the time limit was reached', 'complete')))
       this.#watch(recording)
       return this.#shown(recording)
     } catch (error) {
@@ -114,7 +114,7 @@ export class HostRecorder {
   async end(discards: boolean): Promise<RecordingState | Fault> {
     const last = this.#last
     if (last === undefined) return this.#notFound()
-    await this.#end(last, 'an operator ended it')
+    await this.#end(last, 'an operator stopped it')
     const shown = this.#shown(last)
     if (discards && this.#last === last) this.#forget()
     return shown
@@ -125,7 +125,7 @@ export class HostRecorder {
     const last = this.#last
     if (last === undefined || last.id !== id) return this.#notFound()
     if (last.parts.length === 0)
-      return fault('unavailable', `the recording ${id} is still running: end it, or try again when it is done`)
+      return fault('unavailable', `the recording ${id} is still running: stop it, or try again when it is done`)
     let start = 0
     for (const part of last.parts) {
       const from = offset - start
@@ -166,12 +166,12 @@ export class HostRecorder {
     if (refused.length > 0)
       return fault(
         'bad_request',
-        `${refused.join(', ')} cannot be recorded, because it also acts without its context: leave it out`
+        `${refused.join(', ')} cannot be recorded, because its actions cannot be replayed: leave it out`
       )
     const withActors = found.filter(({ recorded }) => recorded.length > 0)
     if (withActors.length > 0) return withActors
     const shown = actors.join(', ').slice(0, 200)
-    return fault('not_found', `${this.#options.host} has no actor ${shown}: name it as carillon actors --all does`)
+    return fault('not_found', `${this.#options.host} has no actor ${shown}: use a name from carillon actors --all`)
   }
 
   /** Ends the recording if it is full, or if a thread cannot keep up with its work. */
@@ -192,7 +192,7 @@ export class HostRecorder {
       if (recording.ended !== '') return
       const isOver = isFull(recording.threads[0]!.memory)
       const checking = isOver
-        ? this.#end(recording, 'the limit of its size was reached')
+        ? this.#end(recording, 'the size limit was reached')
         : Promise.all(recording.threads.map(checkThread))
       void checking.then(() => {
         if (recording.ended === '') this.#watch(recording)
@@ -236,7 +236,10 @@ export class HostRecorder {
 
   #notFound(): Fault {
     const minutes = limits.recordingKeptMs / 60_000
-    return fault('not_found', `${this.#options.host} has no such recording: make a new one, which is kept for ${minutes} minutes`)
+    return fault(
+      'not_found',
+      `${this.#options.host} has no such recording (recordings are kept for ${minutes} minutes): make a new one`
+    )
   }
 
   #shown({ id, actors, endMs, ended, parts, threads }: Recording): RecordingState {

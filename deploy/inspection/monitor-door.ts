@@ -83,7 +83,7 @@ export class MonitorDoor {
       const user = access?.user === undefined ? {} : { user: access.user }
       this.#audit.refused({ door: 'monitor', act, address: request.socket.remoteAddress ?? null, ...user })
       if (access !== undefined)
-        return reply(response, 403, { code: 'forbidden', detail: `the user ${access.user} is no operator` })
+        return reply(response, 403, { code: 'forbidden', detail: `the user ${access.user} is not an operator` })
       response.setHeader('www-authenticate', 'Bearer')
       return reply(response, 401, { code: 'unauthorized', detail: 'send the header Authorization: Bearer TOKEN' })
     }

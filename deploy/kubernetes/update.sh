@@ -1,9 +1,9 @@
 #!/bin/sh
-# Applies a kustomization, then replaces the outdated pods one by one, each only when the cluster can spare it.
+# Applies a kustomization, then replaces the outdated pods one by one, each only when it is safe to stop.
 # After an interruption, run it again. It uses the current context of kubectl. See docs/upgrade.md.
 set -eu
 namespace=${NAMESPACE:-carillon}
-# Most seconds to wait for each step.
+# Maximum time to wait for each step, in seconds.
 within=${WITHIN:-600}
 
 fail() {
@@ -33,13 +33,13 @@ await() {
 is_observed() {
   generations=$(of_set '{.metadata.generation} {.status.observedGeneration}') && [ "${generations% *}" = "${generations#* }" ]
 }
-# in_pod POD WORD… runs a command of carillon.
+# in_pod POD WORD… runs a carillon command in that pod.
 in_pod() {
   asked=$1
   shift
   kube exec "$asked" --container host -- carillon "$@" --servers "tls://$asked.carillon.$namespace.svc:7420"
 }
-# Whether each pod is ready or lost. A pod is lost if it has no node or is being deleted, and its host is no member. Sets `lost`.
+# Whether each pod is ready or lost. A pod is lost if it has no node or is being deleted, and its host is not a member. Sets `lost`.
 are_ready() {
   replicas=$(of_set '{.spec.replicas}') || return 1
   fields='{.metadata.name},{.spec.nodeName},{.metadata.deletionTimestamp},{.status.conditions[?(@.type=="Ready")].status}'
@@ -65,7 +65,7 @@ set_budget() {
     --output 'jsonpath={.metadata.generation}') &&
     kube wait pdb/carillon --for "jsonpath={.status.observedGeneration}=$generation" > /dev/null
 }
-# Lost pods use up the disruption budget, so it is raised by their number until the shell ends.
+# Lost pods use up the disruption budget, so it is raised by their number until the script exits.
 allow_for() {
   budget=$(kube get pdb carillon --output 'jsonpath={.spec.maxUnavailable}') || return 1
   case $budget in '' | *%) return 0 ;; esac
@@ -73,8 +73,8 @@ allow_for() {
   trap 'exit 1' HUP INT TERM
   set_budget $((budget + $#))
 }
-# The scheduler demands an even spread even of a pod that returns, although its volume holds it in one zone. This counts as the
-# scheduler does: only on nodes that the pods select and tolerate. With a node affinity, zones without pods are left out.
+# The scheduler enforces the spread constraint on a recreated pod too, although its volume ties it to one zone. This check counts
+# pods as the scheduler does: only on nodes that the pods select and tolerate. With a node affinity, zones without pods are ignored.
 check_zones() {
   [ -n "$skew" ] && [ "${CHECK_ZONES:-on}" != off ] || return 0
   fields='{.metadata.name},{.metadata.labels.topology\.kubernetes\.io/zone},{.spec.taints}'
@@ -112,9 +112,9 @@ check_zones() {
     }') || return 1
   [ -z "$why" ] || fail "$why, so a replaced pod could not return to its volume: see docs/kubernetes.md#uneven-zones"
 }
-# Unlike a deletion, an eviction keeps to the disruption budget, even if a node is drained at the same moment.
+# Unlike a deletion, an eviction respects the disruption budget, even if a node is drained at the same moment.
 evict() {
-  in_pod "$1" wait --within "$within" || fail "the cluster cannot spare $1: fix the cause, then run this again"
+  in_pod "$1" wait --within "$within" || fail "it is not safe to stop $1: fix the cause, then run this again"
   are_ready && check_zones && (
     [ -z "$lost" ] || allow_for $lost || exit 1
     printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$1" |
@@ -125,11 +125,11 @@ evict() {
 outdated_of() { of_pods " in ($(echo "$@" | tr ' ' ,)),controller-revision-hash!=$revision" '{.items[*].metadata.name}'; }
 
 [ $# = 1 ] && [ -d "$1" ] || fail "usage: $0 FOLDER, the kustomization that the cluster runs, such as deploy/kubernetes/base" 2
-case $within in 0* | *[!0-9]*) fail "WITHIN is $within: use a number of seconds, from 1" 2 ;; esac
+case $within in 0* | *[!0-9]*) fail "WITHIN is $within: use a number of seconds, at least 1" 2 ;; esac
 manifests=$(kubectl kustomize "$1")
 autoscale=$(of_set '{.spec.template.spec.containers[*].env[?(@.name=="CARILLON_AUTOSCALE")].value}')
 if [ "${autoscale:-off}" != off ] && ! printf '%s\n' "$manifests" | grep -q 'name: CARILLON_AUTOSCALE$'; then
-  fail "$1 would turn autoscaling off: name deploy/kubernetes/autoscale, or run \`kubectl apply -k $1\` first if you mean it"
+  fail "$1 would turn autoscaling off: pass deploy/kubernetes/autoscale, or run \`kubectl apply -k $1\` first if that is what you want"
 fi
 spec=.spec.template.spec
 placement=$(of_manifests "{$spec.topologySpreadConstraints}|{$spec.nodeSelector}|{$spec.tolerations}|\
@@ -137,12 +137,12 @@ placement=$(of_manifests "{$spec.topologySpreadConstraints}|{$spec.nodeSelector}
 IFS='|' read -r constraints selector tolerated affinity << END
 $placement
 END
-# The skew that the manifests demand between zones; empty for a mere preference. kubectl prints members in alphabetical order.
+# The skew that the manifests allow between zones; empty for a soft constraint. kubectl prints members in alphabetical order.
 skew=$(echo "$constraints" |
   sed -n 's|.*"maxSkew":\([0-9]*\),[^{}]*"topology.kubernetes.io/zone","whenUnsatisfiable":"DoNotSchedule".*|\1|p')
 check_zones
 
-# A set of an earlier release may have a partition, which cannot stand beside OnDelete.
+# A StatefulSet from an earlier release may have a partition, which cannot be combined with OnDelete.
 kube patch statefulset carillon --type merge --patch '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'
 kube apply --kustomize "$1"
 # An earlier overlay had two constraints with one key. When `apply` removes one of those, it removes both.
@@ -157,7 +157,7 @@ while :; do
   await "${outdated##* } can be replaced" evict "${outdated##* }"
 done
 for pod in $lost; do
-  echo "$pod does not run and is no member: it will be up to date when it starts"
+  echo "$pod is not running and is not a member: it will be up to date when it starts"
   [ -z "$(outdated_of "$pod")" ] || kube delete pod "$pod" --wait=false
 done
 echo "all ${lost:+other }pods are up to date"

@@ -8,7 +8,7 @@ export interface WantedPort {
 
 const whyByCode: Readonly<Record<string, string>> = Object.freeze({
   EADDRINUSE: 'is taken by another program',
-  EACCES: 'is closed to this user',
+  EACCES: 'cannot be opened by this user',
   EADDRNOTAVAIL: 'cannot be used: its address does not belong to this machine'
 })
 

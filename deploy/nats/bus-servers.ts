@@ -39,8 +39,7 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
     connection = await HostConnection.open({ ...access, name: `carillon check ${name}` })
   } catch (error) {
     const wrong = await wrongPorts(busServers, ['client', 'tls-first'], access.tls)
-    if (wrong.length === busServers.length)
-      throw refuse(`cannot be used: ${wrong.join('; ')}. Give their ports for clients`, error)
+    if (wrong.length === busServers.length) throw refuse(`cannot be used: ${wrong.join('; ')}. Use their client ports`, error)
     throw refuse([failureOf(error as Error), ...wrong].join('; '), error)
   }
   try {
@@ -50,7 +49,7 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
     const forbidden = await forbiddenSubject(connection, busSubjects(cluster), name)
     if (forbidden !== undefined)
       throw refuse(
-        `forbid ${forbidden} to this user: allow the user to publish and subscribe to ${busSubjects(cluster).join(', ')}`
+        `deny this user access to ${forbidden}: allow the user to publish and subscribe to ${busSubjects(cluster).join(', ')}`
       )
   } finally {
     await connection.close()

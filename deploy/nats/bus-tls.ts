@@ -33,7 +33,7 @@ export function checkBusTls(host: HostSettings): void {
   const file = { key: 'bus.tls.cert', path: host.busTlsCert }
   const [leaf] = certificatesIn(cert, file)
   if (leaf?.checkPrivateKey(privateKeyOf(key, { key: 'bus.tls.key', path: host.busTlsKey })) !== true)
-    throw fileError(file, `which is not for the key in ${host.busTlsKey} (bus.tls.key)`)
+    throw fileError(file, `which does not match the key in ${host.busTlsKey} (bus.tls.key)`)
 }
 
 function latestText(path: string, key: string): () => string {

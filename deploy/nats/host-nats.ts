@@ -57,7 +57,7 @@ const namesakeAdvice =
 function adviceOn(text: string): string {
   if (namesake.test(text)) return namesakeAdvice
   const [, one, other] = otherCluster.exec(text) ?? []
-  if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server complains'
+  if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server reported a problem'
   return `a route between the NATS clusters ${one} and ${other} is refused: give a new host the same cluster and dc as the hosts in its join, and a gateway.port only if they have one`
 }
 
@@ -137,7 +137,7 @@ export class ServerLives {
   #lastCrash: ActorDescription['last_crash'] = null
 
   ended({ code, signal }: NatsExit): void {
-    const error = `the process ${signal === null ? `exited with status ${code}` : `was ended by ${signal}`}`
+    const error = `the process ${signal === null ? `exited with status ${code}` : `was killed by ${signal}`}`
     this.#lastCrash = { at: new Date(systemClock.wallMs()).toISOString(), error, message_kind: null }
     this.#state = 'restarting'
   }
@@ -197,7 +197,7 @@ export async function startHostNats({
   if (token !== '' && isStoppable(binary))
     busLog.warn(
       { ...binary },
-      'other users of this machine can stop this nats-server: install 2.11.17, 2.12.8 or a later release'
+      'this nats-server has a security flaw that lets other users of this machine stop it: install 2.11.17, 2.12.8 or a later release'
     )
   const data = new PinnedFiles([settings.data])
   const server = await NatsServer.start({
@@ -225,7 +225,7 @@ export async function startHostNats({
       if (!hasStarted) return
       lives.ended(exit)
       new KindCounters(metrics).of('nats-server').crashes.add()
-      busLog.error({ code, signal, lines: lines.slice(-3) }, 'nats-server ended')
+      busLog.error({ code, signal, lines: lines.slice(-3) }, 'nats-server exited')
       if (window.record(systemClock.now()) === 'escalate') return fail(new Error('nats-server keeps crashing'))
       server.restart().then(
         () => {

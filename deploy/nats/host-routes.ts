@@ -121,7 +121,10 @@ export class HostRoutes {
       members: () => membersOf(settings),
       setRoutes: changed => server.setRoutes(changed),
       onChange: missing =>
-        log.info({ missing }, missing.length > 0 ? 'nats-server is connecting to members without a route' : 'routes changed'),
+        log.info(
+          { missing },
+          missing.length > 0 ? 'nats-server is connecting to members that it has no route to' : 'routes changed'
+        ),
       onError: error => log.debug({ error: String(error) }, 'the routes of nats-server could not be read')
     })
     const routes = new HostRoutes(connection, watch)

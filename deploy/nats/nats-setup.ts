@@ -93,7 +93,7 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
       tried.push(`${way.name} failed: ${reasonOf(error)}`)
     }
   }
-  if (signal?.aborted === true) throw new Error('the set-up of nats-server was interrupted')
+  if (signal?.aborted === true) throw new Error('the installation of nats-server was interrupted')
   if (sharedFolder !== null && (await mayShare(own)) && !(hadServer && (await hasCurrentServer(sharedFolder)))) {
     const failure = failureOf(() => shareRelease(own, sharedFolder))
     if (failure !== undefined) say(`Other users must run "npx carillon setup" themselves: ${failure.message}`)
@@ -102,7 +102,7 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
     if (tried.length > 0) noteFailure(failureNote, tried)
     for (const line of tried) say(line)
     say(
-      `Using the outdated nats-server ${found.version} (${found.path}), which other users of this machine can stop. To replace it, run "npx carillon setup", or set CARILLON_NATS_SERVER to the path of a current one.`
+      `Using the outdated nats-server ${found.version} (${found.path}), which has a security flaw that lets other users of this machine stop it. To replace it, run "npx carillon setup", or set CARILLON_NATS_SERVER to the path of a current one.`
     )
   }
   if (found !== undefined) return found

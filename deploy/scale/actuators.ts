@@ -42,7 +42,7 @@ export function actuatorOf(settings: CommonSettings, log: Log): Actuator {
       await actuator.scale(order)
       log.info(
         { by: autoscale, hosts: order.hosts, present: order.present, zones: order.zones, left: order.left },
-        `hosts were asked for: ${order.why}`
+        `hosts were requested: ${order.why}`
       )
     }
   }

@@ -91,7 +91,7 @@ export function replicasFor(
     const wanted = members.some(isPod) ? needed + lostFrom(needed) + hosts - present : hosts + lostFrom(0)
     if (wanted > replicas) return wanted
     const pod = `${set}-${wanted - 1}`
-    throw new Error(`the pod ${pod} was requested already, but has not joined: if it has left before, ${rejoin(pod)}`)
+    throw new Error(`the pod ${pod} was already requested, but has not joined: if it has left before, ${rejoin(pod)}`)
   }
   const ordinal = ordinalOf(left)
   if (ordinal >= replicas || (members.some(isPod) && !isPod(left))) return undefined
@@ -99,7 +99,9 @@ export function replicasFor(
     throw new Error(`it is not known which pod runs ${left}: lower the replicas yourself, and name each host after its pod`)
   if (ordinal + lostFrom(ordinal + 1) === replicas - 1 && needed <= ordinal) return ordinal
   if (lost.includes(left)) return undefined
-  throw new Error(`a StatefulSet can remove only its highest pod, which ${left} is not: ${rejoin(`${set}-${ordinal}`)}`)
+  throw new Error(
+    `a StatefulSet can remove only its highest-numbered pod, and ${left} is not that pod: ${rejoin(`${set}-${ordinal}`)}`
+  )
 }
 
 function answerOf(url: URL, method: string, { token, ca }: { token: string; ca: string }, body?: object): Promise<Scale> {

@@ -18,7 +18,7 @@ export function localActuator(send: Send | undefined): Actuator {
     scale({ hosts, zones = [], left }: ScaleOrder) {
       if (send === undefined)
         return Promise.reject(
-          new Error('no process starts hosts here: use autoscale `local` only with `carillon dev --autoscale`')
+          new Error('there is no parent process that can start hosts: use autoscale `local` only with `carillon dev --autoscale`')
         )
       return new Promise((resolve, reject) =>
         send({ kind: 'scale', hosts, zones, left }, error => (error === null ? resolve() : reject(error)))

@@ -48,7 +48,7 @@ export function observeUtilization(
     totalMs += Math.max(0, busyMs * itemsShare, busyMs - turns * overheadMsMax)
     return totalMs / 1_000
   }
-  const help = 'Busy time without background work and without what larger batches would save, by kind of thread'
+  const help = 'Busy time, excluding background work and the time that larger batches would save, by kind of thread'
   metrics.observe(utilizationMetric, help, seconds, { thread })
 }
 

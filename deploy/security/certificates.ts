@@ -44,9 +44,9 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
   const file = (name: string): string => join(directory, name)
   const wanted = [...hosts.map(host => hostCertificate(host, names)), ...users.map(user => userCertificate(cluster, user))]
   const taken = wanted.flatMap(({ name }) => [`${name}.pem`, `${name}-key.pem`]).find(name => existsSync(file(name)))
-  if (taken !== undefined) throw new Error(`${file(taken)} already exists: move it away, or omit it`)
+  if (taken !== undefined) throw new Error(`${file(taken)} already exists: move it elsewhere, or leave that name out`)
   if (hosts.some(host => ['ca', 'ca-key'].includes(fileName(host))))
-    throw new Error('a host named ca would overwrite the files of the authority: use its address or another name')
+    throw new Error('a host named ca would overwrite the files of the certificate authority: use its address or another name')
   const [hasCertificate, hasKey] = [existsSync(file('ca.pem')), existsSync(file('ca-key.pem'))]
   if (hasCertificate !== hasKey)
     throw new Error(
@@ -168,7 +168,7 @@ function hostCertificate(host: string, names: readonly string[]): Wanted {
 
 function userCertificate(cluster: string, user: string): Wanted {
   if (!isUserName(user))
-    throw new Error(`${JSON.stringify(user.slice(0, 64))} is not a valid user name: use 1 to 32 of A-Z a-z 0-9 _ -`)
+    throw new Error(`${JSON.stringify(user.slice(0, 64))} is not a valid user name: use 1 to 32 characters from A-Z a-z 0-9 _ -`)
   return { name: `user-${user}`, subject: user, usages: 'clientAuth', names: [`URI:${certificateName(cluster, user)}`] }
 }
 

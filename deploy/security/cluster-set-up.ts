@@ -50,7 +50,7 @@ export const startComment = '# Start the host in this folder: carillon host'
 
 /** Path of `foundingFile` in the first host's folder. */
 export const foundingPath = `data/${foundingFile}`
-const foundingNote = 'This file lets the host found a new cluster at its first start. The host then deletes it.\n'
+const foundingNote = 'This file tells the host to create a new cluster when it first starts. The host then deletes the file.\n'
 
 /** 256 bits. */
 const secretBytes = 32
@@ -65,7 +65,7 @@ export async function setUpCluster(order: ClusterOrder): Promise<ClusterSetUp> {
   const present = await readdir(directory).catch(() => [])
   if (present.length > 0)
     throw new Error(
-      `${directory} is not empty: choose another directory. For another host of the same cluster, use --add instead of --hosts`
+      `${directory} is not empty: choose another directory. To add a host to an existing cluster, use --add instead of --hosts`
     )
   const created = await mkdir(directory, { recursive: true, mode: 0o700 })
   // This fails if another process has begun to fill the directory, so whatever is in it afterwards is ours.
@@ -156,14 +156,15 @@ advertise: ${JSON.stringify(address)}
 ${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
 http:
   port: ${http ?? usualPorts.http}
-  # For probes, metrics and the console. It still answers when applications overload the port above.
+  # Port for probes, metrics and the console. It stays responsive when applications overload the port above.
   opsPort: ${opsPort}
-  # A stopping host fails its readiness probes for this long, so that a load balancer can turn away first.
+  # A stopping host fails its readiness probes for this long, so that load balancers can stop sending it requests.
   drainMs: 7000
-# A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
+# A host that is down for 30 minutes is replaced by a spare, or its partitions are copied to the other hosts.
 healAfterMs: 1800000
-# Nothing is erased while a host is down. If that would fill the disks, three hosts go on as two. The price: writes with w=1
-# that only the absent host has are lost, and until a third host has joined, another failure needs an operator.
+# Deleted and expired data is not erased while a host is down. If that would fill the disks, a cluster of three hosts
+# continues with two. Writes with w=1 that only the failed host holds are then lost, and until a third host has joined,
+# recovering from another failure requires an operator.
 healToTwo: true
 tokenFile: token
 clusterSecretFile: cluster-secret

@@ -139,7 +139,7 @@ export async function addHosts(order: AdditionOrder): Promise<Addition> {
       warn(`no host is in the zone ${zone} yet: if that is a mistake, delete the new folders and run this command again`)
   if (template.otherPaths.length > 0)
     warn(
-      `the settings refer to ${listed(template.otherPaths)}, which the new folders do not contain: provide that on each machine`
+      `the settings refer to ${listed(template.otherPaths)}, which the new folders do not contain: provide the missing files on each machine`
     )
   return { hosts, from: template.path, waits: template.settings.newcomers === 'wait' }
 }
@@ -159,7 +159,7 @@ function foldersOf({ directory, from }: AdditionOrder): StoredFolder[] {
     : []
   if (isFolder(directory) || (paths.length === 0 && !existsSync(join(directory, clientFile))))
     throw new Error(
-      `${directory} is not a directory that carillon init has created: name the one with ${clientFile} and admin.token`
+      `${directory} was not created by carillon init: specify the directory that contains ${clientFile} and admin.token`
     )
   return (from === undefined ? paths : [from, ...paths.filter(path => resolve(path) !== resolve(from))]).map(readFolder)
 }
@@ -167,7 +167,7 @@ function foldersOf({ directory, from }: AdditionOrder): StoredFolder[] {
 function templateOf(folders: readonly StoredFolder[], { directory, from }: AdditionOrder): Template {
   if (from !== undefined) return { ...folders[0]!, ...inheritanceOf(folders[0]!) }
   const templates: Template[] = []
-  let problem = `${directory} contains no folder of a host`
+  let problem = `${directory} contains no host folder`
   for (const folder of folders.filter(each => successorOf(each.settings.name, folders) === undefined)) {
     try {
       templates.push({ ...folder, ...inheritanceOf(folder) })
@@ -178,7 +178,7 @@ function templateOf(folders: readonly StoredFolder[], { directory, from }: Addit
   const [first, ...others] = templates
   if (first === undefined)
     throw new Error(
-      `${problem}. The new host needs the settings and secrets of a running one: fetch them, for example with scp -r root@HOST:/etc/carillon ${join(directory, 'NAME')}, or name their folder with --from`
+      `${problem}. The new host needs the settings and secrets of a running one: fetch them, for example with scp -r root@HOST:/etc/carillon ${join(directory, 'NAME')}, or specify their folder with --from`
     )
   for (const other of others) {
     const differing = differences(first, other)
@@ -205,11 +205,11 @@ function checkSuccession({ name, dc }: KnownHost, folders: readonly StoredFolder
   const successor = successorOf(name, folders)
   if (successor !== undefined)
     throw new Error(
-      `${successor.path} is already the successor of ${name}: start that host if it is not running yet, or delete its folder if it never will`
+      `${successor.path} is already set up to replace ${name}: start that host if it is not running yet, or delete its folder if you do not plan to start it`
     )
   if (dc !== undefined && dc !== template.settings.dc)
     throw new Error(
-      `${name} belongs to datacenter ${dc}, but ${template.path} to ${template.settings.dc}: choose a folder of ${dc} with --from`
+      `${name} belongs to datacenter ${dc}, but ${template.path} belongs to ${template.settings.dc}: use --from to choose the folder of a host in ${dc}`
     )
 }
 
@@ -218,11 +218,11 @@ async function certificatesFor(template: Template, order: AdditionOrder): Promis
   const missing = ['ca.pem', 'ca-key.pem'].map(name => join(authority, name)).find(path => !existsSync(path))
   if (missing !== undefined)
     throw new Error(
-      `${missing} is missing, and is needed to sign certificates: name the folder with ca.pem and ca-key.pem with --authority`
+      `${missing} is missing, and is needed to sign certificates: use --authority to specify the folder that contains ca.pem and ca-key.pem`
     )
   if (!isAuthorityAmong(authority, template.ca))
     throw new Error(
-      `the host of ${template.path} does not trust the authority in ${authority}: name the current authority with --authority, or a current folder with --from`
+      `the host of ${template.path} does not trust the authority in ${authority}: specify the current authority with --authority, or an up-to-date host folder with --from`
     )
   return await issueCertificates(authority, { hosts: addresses, days, warn })
 }

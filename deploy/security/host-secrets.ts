@@ -102,7 +102,7 @@ function secretOf(host: HostSettings, name: 'token' | 'clusterSecret', file: 'to
   const { pattern, allowed } = rulesOf(name)
   const linesMax = name === 'clusterSecret' ? 2 : 1
   if (lines.length > linesMax || lines.some(line => line === '' || !pattern.test(line))) {
-    const more = linesMax > 1 ? ', and possibly the former secret on a second line' : ''
+    const more = linesMax > 1 ? ', and optionally the previous secret on a second line' : ''
     throw fileError({ key: file, path: host[file] }, `whose content is not valid: expected ${allowed}${more}`)
   }
   return lines.join('\n')

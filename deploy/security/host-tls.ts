@@ -56,16 +56,16 @@ export function checkedTls(host: HostSettings, { ca, cert, key }: TlsTexts, nowM
   const wrong = (what: string): Error => fileError(file, what)
   if (leaf === undefined) throw wrong('which contains no certificate')
   if (!leaf.checkPrivateKey(privateKeyOf(key, { key: 'tls.key', path: tlsKey })))
-    throw wrong(`which is not for the key in ${tlsKey} (tls.key)`)
+    throw wrong(`which does not match the key in ${tlsKey} (tls.key)`)
   const expiresMs = chainEndMs(leaf, between, authorities)
   if (expiresMs === undefined) throw wrong(`which the authority in ${tlsCa} (tls.ca) did not sign`)
   if (Date.parse(leaf.validFrom) > nowMs) throw wrong(`which is not valid before ${leaf.validFrom}: check this machine’s clock`)
   if (Date.parse(leaf.validTo) < nowMs) throw wrong(`which expired on ${leaf.validTo}: create a new one`)
   if (expiresMs < nowMs)
-    throw wrong(`whose authority expired on ${new Date(expiresMs).toUTCString()}: add its successor to ${tlsCa} (tls.ca)`)
+    throw wrong(`whose authority expired on ${new Date(expiresMs).toUTCString()}: add the new authority to ${tlsCa} (tls.ca)`)
   const address = addressOfHost(host)
   if ((isIP(address) === 0 ? leaf.checkHost(address) : leaf.checkIP(address)) === undefined)
-    throw wrong(`which is not valid for ${address}, the address of this host, but for ${leaf.subjectAltName ?? 'none'}`)
+    throw wrong(`which is not valid for ${address}, the address of this host (it covers ${leaf.subjectAltName ?? 'no address'})`)
   const uses = leaf.keyUsage as readonly string[] | undefined
   if (uses !== undefined && !(uses.includes(clientUse) && uses.includes(serverUse)))
     throw wrong('which lacks an extended key usage: create one with both serverAuth and clientAuth')
@@ -86,7 +86,7 @@ export function daysLeft({ expiresMs }: Pick<HostTls, 'expiresMs'>, nowMs: numbe
 export function certificatesIn(pem: string, file: NamedFile): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
   if (blocks.length < (pem.match(/-----BEGIN CERTIFICATE-----/g) ?? []).length)
-    throw fileError(file, 'which is cut off within a certificate: copy the whole file')
+    throw fileError(file, 'which ends in the middle of a certificate: copy the whole file')
   if (blocks.length === 0) throw fileError(file, 'which contains no certificate (PEM, BEGIN CERTIFICATE)')
   try {
     return blocks.map(block => new X509Certificate(block))
@@ -100,7 +100,7 @@ export function privateKeyOf(pem: string, file: NamedFile): KeyObject {
   try {
     return createPrivateKey(pem)
   } catch (error) {
-    throw fileError(file, 'which contains no private key without a passphrase (PEM)', { cause: error })
+    throw fileError(file, 'which contains no unencrypted private key (PEM)', { cause: error })
   }
 }
 

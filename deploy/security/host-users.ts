@@ -99,7 +99,7 @@ export class HostUsers {
       }
       await accepted(table)
     } catch (error) {
-      log.warn({ error: errorText(errorOf(error)) }, 'a door of this host did not accept a change of users: trying again')
+      log.warn({ error: errorText(errorOf(error)) }, 'an interface of this host did not accept a change of users: retrying')
       waitMs = retryMs
     }
     this.#timer?.cancel()

@@ -56,9 +56,11 @@ export function newNames(known: KnownHosts, addresses: readonly string[], wanted
   return addresses.map((address, index) => {
     const name = wanted?.[index] ?? freeName(labelOf(address), taken)
     if (!isHostName(name))
-      throw new Error(`a host cannot be named ${name}: use 1 to 64 of A-Z a-z 0-9 _ -, except ${listed([...reservedNames])}`)
+      throw new Error(
+        `a host cannot be named ${name}: use 1 to 64 characters from A-Z a-z 0-9 _ -, except ${listed([...reservedNames])}`
+      )
     if (taken.has(name.toLowerCase()))
-      throw new Error(`the name ${name} is in use, or an earlier host had it: choose another, or leave out --names`)
+      throw new Error(`the name ${name} is in use, or was used by an earlier host: choose another, or leave out --names`)
     taken.add(name.toLowerCase())
     return name
   })
@@ -88,7 +90,7 @@ export function checkAddresses({ current }: KnownHosts, addresses: readonly stri
     const { name, state, source } = holder
     if (state === undefined)
       throw new Error(
-        `${address} is in use, according to ${source}: choose another address. If that host is gone for good, delete it there`
+        `${address} is in use, according to ${source}: choose another address. If that host is permanently gone, delete it from there`
       )
     const remedy = state === 'up' ? '' : `, or add --replaces ${name} if that host is dead`
     throw new Error(`${address} is the address of host ${name}, which is ${state}: choose another address${remedy}`)
@@ -121,7 +123,7 @@ export function newZones(
 ): readonly string[] | undefined {
   if (dead?.zone !== undefined) {
     if (wanted !== undefined && wanted[0] !== dead.zone)
-      throw new Error(`a successor needs the zone of ${dead.name}, which is ${dead.zone}: leave out --zones`)
+      throw new Error(`a replacement must be in the same zone as ${dead.name}, which is ${dead.zone}: leave out --zones`)
     return [dead.zone]
   }
   const zones = peers.flatMap(host => host.zone ?? [])

@@ -50,7 +50,7 @@ export class TlsRenewal {
     const { clock, metrics } = options
     const help = 'When the host’s certificate or a required authority expires'
     metrics.observe('certificate_expiration_timestamp_seconds', help, () => this.#used.expiresMs / 1_000)
-    const before = 'Deprecated: carillon_certificate_expiration_timestamp_seconds takes its place. The same, in days from now'
+    const before = 'Deprecated: use carillon_certificate_expiration_timestamp_seconds. The same time, in days from now'
     metrics.observe('certificate_days_left', before, () => daysLeft(this.#used, clock.wallMs()))
     for (const outcome of ['taken', 'refused'] as const) this.#count(outcome, 0)
   }
@@ -146,7 +146,10 @@ export class TlsRenewal {
       const text = `the certificate’s authority ${days < 0 ? 'has expired' : 'expires soon'}: replace it, as docs/certificates.md describes`
       log[days < 0 ? 'error' : 'warn']({ days, file: host.tlsCa }, text)
     } else if (days < 0)
-      log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')
+      log.error(
+        { days, file: host.tlsCert },
+        'the certificate has expired, so other hosts and clients reject it: replace the file'
+      )
     else
       log.warn(
         { days, file: host.tlsCert },

@@ -38,7 +38,10 @@ export async function logDeniedReplies(connection: HostConnection, log: Log): Pr
   for await (const status of connection.status()) {
     if (status.type !== 'error' || !(status.error instanceof errors.PermissionViolationError)) continue
     const [prefix] = status.error.subject.split('.', 1)
-    log.warn({ prefix }, 'NATS forbids a reply to a request that was carried out: allow the hosts to publish below this prefix')
+    log.warn(
+      { prefix },
+      'a request was executed, but NATS permissions blocked its reply: allow the hosts to publish to subjects with this prefix'
+    )
   }
 }
 

@@ -59,7 +59,10 @@ export function epochSource(port: MessagePort, log: Log): DotClockOptions['renew
       return
     }
     if (!isErrorLogged)
-      log.error({ error: answer.error }, 'a new epoch cannot be saved: writes continue, with larger contexts, until it can')
+      log.error(
+        { error: answer.error },
+        'a new epoch cannot be saved: writes continue, but their contexts are larger until this succeeds'
+      )
     isErrorLogged = true
     setTimeout(() => port.postMessage('take'), retryMs).unref()
   })
@@ -74,5 +77,9 @@ export function epochSource(port: MessagePort, log: Log): DotClockOptions['renew
 
 function logNewEpoch(log: Log, { vnode }: Epoch, cause: GapCause): void {
   if (cause === 'moved') log.debug({ vnode }, 'a data thread begins a new epoch, because partitions have moved to other hosts')
-  else log.warn({ vnode }, 'a data thread begins a new epoch, because this host has lost its copy of a write of the old one')
+  else
+    log.warn(
+      { vnode },
+      'a data thread begins a new epoch, because this host has lost its copy of a write from the previous epoch'
+    )
 }

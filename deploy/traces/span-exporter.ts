@@ -45,7 +45,7 @@ export class SpanExporter implements SpanSink {
     this.#exported = metrics.counter('spans_exported_total', 'Spans of traced requests that the trace receiver accepted')
     this.#dropped = metrics.counter(
       'spans_dropped_total',
-      'Spans that were dropped, because the trace receiver was away or slow, or rejected them'
+      'Spans that were dropped, because the trace receiver was down or slow, or rejected them'
     )
   }
 

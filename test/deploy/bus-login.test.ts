@@ -29,7 +29,7 @@ t.test('a host with a damaged file, two logins, or no servers → refused, witho
     [{ busServers, busCredsFile: join(data, 'damaged') }, /bus.credsFile names .* not valid/],
     [{ busServers, busNkeyFile: join(data, 'damaged') }, /bus.nkeyFile names .* not valid/],
     [{ busServers, busNkeyFile: join(data, 'empty') }, /bus.nkeyFile names .* not valid/],
-    [{ busServers, busNkeyFile: 'file', busToken: 'SUSECRET' }, /exclude each other/],
+    [{ busServers, busNkeyFile: 'file', busToken: 'SUSECRET' }, /cannot be used together/],
     [{ busToken: 'SUSECRET' }, /has no effect without/]
   ] as const) {
     const said = await startHost({ name: 'a', data, ...given }).then(host => host.stop(), String)

@@ -142,11 +142,11 @@ t.test(
       flags: { natsPort: '70000', threads: '1.5', requestTimeoutMs: '' }
     })
     t.strictSame(problems, [
-      'CARILLON_NAME is "client": expected 1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all".',
-      'http.port is "seventy" (carillon.yaml): expected a port from 1 to 65535, or 0 for any that is free.',
-      '--nats-port is 70000: expected a port from 1 to 65535, or 0 for any that is free.',
-      'join is "here" (carillon.yaml): expected a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set.',
-      'zone (carillon.yaml) has no value: expected 1 to 64 of A-Z a-z 0-9 _ . -.',
+      'CARILLON_NAME is "client": expected 1 to 64 characters from A-Z a-z 0-9 _ -, except "client" and "all".',
+      'http.port is "seventy" (carillon.yaml): expected a port from 1 to 65535, or 0 for any free port.',
+      '--nats-port is 70000: expected a port from 1 to 65535, or 0 for any free port.',
+      'join is "here" (carillon.yaml): expected a list of at most 64 HOST:ROUTEPORT entries, or [bus] if `bus.servers` is set.',
+      'zone (carillon.yaml) has no value: expected 1 to 64 characters from A-Z a-z 0-9 _ . -.',
       'CARILLON_WEIGHT is 0: expected a number from 0.01 to 1000.',
       '--threads is 1.5: expected a whole number from 0 to 64.',
       'replicas is 17 (carillon.yaml): expected a whole number from 1 to 16.',
@@ -163,7 +163,7 @@ t.test('configuration: values that contradict each other → refused', async t =
     /--read-quorum is 3: expected a whole number from 1 to `replicas` \(2\)/
   ])
   fits(t, problemsOf({ flags: { natsPort: '7070' } }), [
-    /--nats-port is 7070: expected a port of its own: http.port has this one/
+    /--nats-port is 7070: expected a port of its own: http.port uses this one/
   ])
   fits(t, problemsOf({ flags: { join: 'h:70000' } }), [/--join is "h:70000"/])
   t.strictSame(
@@ -212,10 +212,10 @@ t.test(
   async t => {
     for (const bind of ['0.0.0.0', '::', '10.0.0.1', 'example.org', '128.0.0.1']) {
       const [problem = ''] = problemsOf({ flags: { bind } })
-      t.match(problem, /beyond loopback every port needs TLS and credentials/, bind)
+      t.match(problem, /any address other than loopback requires TLS and credentials on every port/, bind)
       t.match(
         problem,
-        /carillon certificates DIR.*carillon token > FILE.*set tokenFile.*set clusterSecretFile.*or bind 127\.0\.0\.1/
+        /carillon certificates DIR.*carillon token > FILE.*set tokenFile.*set clusterSecretFile.*or set bind to 127\.0\.0\.1/
       )
       t.strictSame(problemsOf({ flags: { bind, ...complete } }), [], bind)
     }
@@ -229,7 +229,7 @@ t.test(
     fits(t, without('tlsCa', 'tlsCert', 'tlsKey'), [/lacks TLS \([^;]*\)\. Add/])
     fits(t, without('tokenFile'), [/lacks a token \([^;]*\)\. Add/])
     fits(t, without('clusterSecretFile'), [/lacks a cluster secret \([^;]*\)\. Add/])
-    fits(t, without('advertise'), [/lacks an address at which others reach this host/])
+    fits(t, without('advertise'), [/lacks the address that other hosts and clients use to reach this host/])
     fits(t, problemsOf({ flags: { bind: '0.0.0.0', ...complete, advertise: '127.0.0.1' } }), [/set advertise/])
     fits(t, problemsOf({ flags: { ...complete, advertise: '0.0.0.0' } }), [/--advertise is "0\.0\.0\.0"/])
     for (const bind of ['127.0.0.1', '127.1.2.3', '::1', 'localhost']) {
@@ -240,7 +240,7 @@ t.test(
 )
 
 t.test('configuration: incomplete or contradictory settings for TLS and credentials → refused', async t => {
-  fits(t, problemsOf({ flags: { tlsCert: 'a.pem' } }), [/go together: set tls\.ca and tls\.key as well/])
+  fits(t, problemsOf({ flags: { tlsCert: 'a.pem' } }), [/must be used together: set tls\.ca and tls\.key as well/])
   fits(t, problemsOf({ flags: { tlsClients: 'certificate' } }), [/but TLS is off/])
   fits(t, problemsOf({ flags: { tokenFile: 'x' }, environment: { CARILLON_TOKEN: 'long-enough' } }), [
     /token \(CARILLON_TOKEN\) and tokenFile \(--token-file\) are both set/
@@ -332,15 +332,15 @@ t.test('configuration: an earlier release made a folder named ~ for its data →
 
 t.test('configuration: a value that only looks right → one error that names the cause, and no secret', async t => {
   const causes: Readonly<Record<string, RegExp>> = {
-    'token: ${UNSET_TOKEN}': /^token \(carillon.yaml\) uses the variable UNSET_TOKEN, which is not set/,
-    'token: ${EMPTY}': /variable EMPTY, which is not set, or empty/,
-    'token: $SOME_TOKEN': /was not replaced: write \$\{NAME\}/,
+    'token: ${UNSET_TOKEN}': /^token \(carillon.yaml\) uses the variable UNSET_TOKEN, which is unset/,
+    'token: ${EMPTY}': /variable EMPTY, which is unset or empty/,
+    'token: $SOME_TOKEN': /was not expanded: write \$\{NAME\}/,
     'token: !env SOME_TOKEN': /Unresolved tag: !env at line 1/,
-    'zone: ${A B}': /begins neither/,
+    'zone: ${A B}': /is not part of \$\{NAME\}/,
     'data: ~bob/store': /not with ~\//,
-    'name: 17': /^name \(carillon.yaml\) is 17, a number, but must be text: put it in quotes\.$/,
-    'token: 123456789': /^token \(carillon.yaml\) is a number, but must be text/,
-    'http: { port: "7070" }': /is "7070", a text, but must be a number: remove the quotes/,
+    'name: 17': /^name \(carillon.yaml\) is 17, a number, but must be a string: put it in quotes\.$/,
+    'token: 123456789': /^token \(carillon.yaml\) is a number, but must be a string/,
+    'http: { port: "7070" }': /is "7070", a string, but must be a number: remove the quotes/,
     'join: a:7620': /must be a list/,
     'tls:\n  # ca: ca.pem': /^tls \(carillon.yaml\) is an empty section/,
     'autoscale:': /is an empty section/,

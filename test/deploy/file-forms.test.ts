@@ -95,6 +95,6 @@ t.test('files in other encodings, or with hidden characters → refused with the
   const copied = file('copied', Buffer.from('# x\u00a0y\nname: a\nzone:\u00a0b\n'))
   t.throws(
     () => flattenedFile(readConfigurationFile(copied)!),
-    /copied has U\+00A0 instead of a space in line 3: type a plain space/
+    /copied has U\+00A0 instead of a space on line 3: type a plain space/
   )
 })

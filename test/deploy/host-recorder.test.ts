@@ -75,7 +75,7 @@ t.test('host recorder: the time is over → the steps of all threads in one file
   const steps = Buffer.from(Uint8Array.from({ length: limits.profilePieceBytes + 7 }, (_, at) => at * 7))
   t.equal(memoryOf(memories.get('data-0')!).append(steps, steps.length), true)
   await later(5)
-  fits(t, recorder.state(), { state: 'done', ended: 'the time was over', left_ms: 0 })
+  fits(t, recorder.state(), { state: 'done', ended: 'the time limit was reached', left_ms: 0 })
   t.strictSame(orders.slice(-2), ['system end', 'data-0 end'])
   t.equal(memoryOf(memories.get('data-0')!).append(steps, steps.length), false)
   const { info, threads } = readRecording(file())
@@ -102,7 +102,7 @@ t.test(
       orders.filter(order => order.startsWith('system')),
       ['system find']
     )
-    fits(t, await recorder.end(true), { state: 'done', ended: 'an operator ended it' })
+    fits(t, await recorder.end(true), { state: 'done', ended: 'an operator stopped it' })
     fits(t, recorder.state(), { code: 'not_found' })
   }
 )
@@ -116,7 +116,7 @@ t.test('host recorder: the memory is full, a thread is behind, dead or replaced 
   t.equal(other!.append(bytes, 20), false, 'the limit is for all threads together')
   t.equal(one!.append(bytes, 1), false)
   await full.later(2)
-  fits(t, full.recorder.state(), { state: 'done', ended: /limit of its size/ })
+  fits(t, full.recorder.state(), { state: 'done', ended: /size limit was reached/ })
 
   const late = recorderRig()
   late.answer(() => new Promise(resolve => void late.clock.after(700, () => resolve({ recorded: [], refused: [] }))))
@@ -147,6 +147,6 @@ t.test('host recorder: threads are slow to end → no new recording and no empty
   fits(t, recorder.piece(first.id, 0), { code: 'unavailable' })
   const ended = recorder.end(false)
   release()
-  fits(t, await ended, { id: first.id, state: 'done', ended: 'the time was over' })
+  fits(t, await ended, { id: first.id, state: 'done', ended: 'the time limit was reached' })
   fits(t, await recorder.begin({ seconds: 1, actors: [], bytesMax }), { state: 'running' })
 })

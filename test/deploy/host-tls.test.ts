@@ -39,12 +39,12 @@ t.test(
 
     for (const advertise of ['b.example', '10.0.0.2', '127.0.0.2'])
       t.throws(() => open({ ...tls, advertise }), new RegExp(`not valid for ${advertise}.*a\\.example`))
-    t.throws(() => open({ ...tls, tlsKey: file('10.0.0.1-key.pem') }), /not for the key/)
+    t.throws(() => open({ ...tls, tlsKey: file('10.0.0.1-key.pem') }), /does not match the key/)
     t.throws(() => open(tls, Date.now() + 31 * dayMs), /expired on/)
     t.throws(() => open(tls, Date.now() - dayMs), /not valid before/)
     t.throws(() => open({ ...tls, tlsCa: file('none.pem') }), /tls\.ca names .*none\.pem, which cannot be read: ENOENT/)
     t.throws(() => open({ ...tls, tlsCert: tls.tlsKey }), /contains no certificate/)
-    t.throws(() => open({ ...tls, tlsKey: tls.tlsCert }), /contains no private key/)
+    t.throws(() => open({ ...tls, tlsKey: tls.tlsCert }), /contains no unencrypted private key/)
     const otherAuthority = folderOf(t)
     await makeCertificates({ ...order, directory: otherAuthority })
     t.throws(() => open({ ...tls, tlsCa: join(otherAuthority, 'ca.pem') }), /authority in .* did not sign/)
@@ -101,7 +101,7 @@ t.test('a cluster secret with the former one below it → both are shown to othe
     'tokens for certificates stay the same meanwhile'
   )
   for (const text of [`${present}\nshort`, `${present}\n${former}\n${former}`])
-    t.throws(() => withText(text), /clusterSecretFile names .* is not valid: .*possibly the former secret on a second line/)
+    t.throws(() => withText(text), /clusterSecretFile names .* is not valid: .*optionally the previous secret on a second line/)
   writeFileSync(path, 'a-good-token\nanother-token')
   t.throws(() => withSecrets(hostOf({ tokenFile: path })), /tokenFile names .* is not valid/)
 })

@@ -116,7 +116,7 @@ t.test(
       ]
     )
     t.same(api.calls[1]!.body, { ...scaleObject, spec: { replicas: 4 } })
-    t.match(await scaled(actuator, order(4)), /carillon-3 was requested already, but has not joined/)
+    t.match(await scaled(actuator, order(4)), /carillon-3 was already requested, but has not joined/)
     t.equal(api.calls.length, 3, 'only read')
   }
 )
@@ -152,11 +152,11 @@ t.test('kubernetes: gaps, pods that start, hosts with other names → only the p
     [3, '0 1 2', '3', 3],
     [5, '0 2 3', '4', 4],
     [11, '0 1 9', '10', 10],
-    [5, '0 1 3 4', '2', 5, /only its highest pod.*delete the claim data-carillon-2/],
-    [6, '0 1 2', '3', 6, /only its highest pod/],
-    [4, '1 2 4', '3', 4, /only its highest pod/],
+    [5, '0 1 3 4', '2', 5, /only its highest-numbered pod.*delete the claim data-carillon-2/],
+    [6, '0 1 2', '3', 6, /only its highest-numbered pod/],
+    [4, '1 2 4', '3', 4, /only its highest-numbered pod/],
     [4, '0 2 3', '', 5],
-    [7, '0 1 2', '', 7, /requested already/],
+    [7, '0 1 2', '', 7, /already requested/],
     [3, '0 1 2 vm-40', '', 4],
     [3, '0 1 2', 'vm-2', 3],
     [4, 'eu-0 eu-1 eu-2', 'eu-3', 3],

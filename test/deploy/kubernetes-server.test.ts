@@ -83,7 +83,7 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
     await setReady('carillon-0', 'False')
     await t.rejects(shell(`WITHIN=4 ${update}`), /gave up after 4 s of waiting until all pods are ready/)
     await setReady('carillon-0', 'True')
-    await t.rejects(shell(`touch unsafe\n${update}`), /cannot spare carillon-2/)
+    await t.rejects(shell(`touch unsafe\n${update}`), /not safe to stop carillon-2/)
     t.same(await uids(), before)
   })
 
@@ -108,7 +108,7 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       t.match(await scale([0, 1, 2], '', 'another'), /with 403/)
       t.equal(await scale([0, 1, 2], ''), undefined)
       await untilSucceeds('kubectl get pod/carillon-3 pvc/data-carillon-3')
-      t.match(await scale([0, 2, 3], 'carillon-1'), /only its highest pod/)
+      t.match(await scale([0, 2, 3], 'carillon-1'), /only its highest-numbered pod/)
       t.equal(await replicas(), 4)
       await setReady('carillon-3', 'True')
       t.equal(await scale([0, 1, 2], 'carillon-3'), undefined)

@@ -50,7 +50,11 @@ t.test(
     ofRoute('TLS route handshake error: bad certificate')
     clock.advance(10_000)
     ofRoute("processRemoteSub Parse Error: 'R a'")
-    t.same(warnings.slice(1), ['nats-server complains', 'nats-server complains'], 'other errors, and later ones, are logged')
+    t.same(
+      warnings.slice(1),
+      ['nats-server reported a problem', 'nats-server reported a problem'],
+      'other errors, and later ones, are logged'
+    )
   }
 )
 
@@ -83,7 +87,7 @@ t.test(
     t.equal(logged.length, 4)
     t.ok(logged.every(message => message.includes('Carillon-Key')))
     violation('carillon.a.h1.data-0.vnode-1')
-    t.equal(logged[4], 'nats-server complains')
+    t.equal(logged[4], 'nats-server reported a problem')
   }
 )
 

@@ -20,8 +20,8 @@ t.test('start: it takes 25 s → two lines say what it waits for, and none follo
   progress.cancel()
   clock.run(100_000)
   t.same(lines, [
-    [{ seconds: 10 }, 'the start waits for nats-server'],
-    [{ seconds: 20 }, 'the start waits for the thread api']
+    [{ seconds: 10 }, 'startup is waiting for nats-server'],
+    [{ seconds: 20 }, 'startup is waiting for the thread api']
   ])
 })
 

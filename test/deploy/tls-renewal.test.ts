@@ -86,7 +86,7 @@ t.test('TLS renewal: certificate and key replaced one after the other → used o
   await rig.readings(20)
   t.same(rig.used, [])
   t.equal(rig.warnings.length, 1, 'one warning for 20 readings')
-  t.match(rig.warnings[0], /cannot be used.*not for the key in .*key\.pem \(tls\.key\)/)
+  t.match(rig.warnings[0], /cannot be used.*does not match the key in .*key\.pem \(tls\.key\)/)
   files.replace('key', second.key)
   await rig.readings(2)
   t.same(
@@ -113,13 +113,17 @@ t.test(
       await issue(t, address, 1, first)
     ]
     const cases: [string, () => void, RegExp][] = [
-      ['half a certificate', () => files.write('cert', first.cert.slice(0, 300)), /tls\.cert.*is cut off within a certificate/],
+      [
+        'half a certificate',
+        () => files.write('cert', first.cert.slice(0, 300)),
+        /tls\.cert.*ends in the middle of a certificate/
+      ],
       [
         'a CA and half of another',
         () => files.write('ca', first.ca + otherAuthority.ca.slice(0, 400)),
-        /tls\.ca.*is cut off within a certificate/
+        /tls\.ca.*ends in the middle of a certificate/
       ],
-      ['half a key', () => files.write('key', first.key.slice(0, 100)), /contains no private key/],
+      ['half a key', () => files.write('key', first.key.slice(0, 100)), /contains no unencrypted private key/],
       ['an empty file', () => files.write('cert', ''), /contains no certificate/],
       ['no file', () => rmSync(files.settings.tlsKey), /cannot be read: ENOENT/],
       ['a file over the limit', () => files.write('ca', 'x'.repeat(70_000)), /70000 bytes, over the limit of 65536/],

@@ -222,7 +222,7 @@ t.test('node: the version is too old → one sentence says which is needed, exit
   )
   const { status, stderr } = await runScript(join(top, 'old.mjs'), [])
   t.equal(status, 1)
-  t.match(stderr, 'Carillon needs Node 20.15, or 22.2 or newer')
+  t.match(stderr, 'Carillon needs Node 20.15+ or Node 22.2 or newer')
 })
 
 t.test('node: 22.7, which corrupts text → the scripts and the client refuse it', async t => {

@@ -1,4 +1,4 @@
-# The pods' account may only read and set the number of replicas of its own StatefulSet.
+# The pods' service account may only read and set the number of replicas of its own StatefulSet.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,4 @@
-# Use it instead of base: the cluster sets the number of replicas itself. See docs/autoscaling.md.
+# Use this instead of base to let the cluster set the number of replicas itself. See docs/autoscaling.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: carillon

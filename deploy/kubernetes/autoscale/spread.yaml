@@ -1,4 +1,4 @@
-# A node autoscaler ignores a mere preference, and would add its nodes in any zone.
+# Make the zone spread mandatory. A node autoscaler ignores a soft constraint, and would add nodes in any zone.
 # This is a JSON patch, since a merge would add a second constraint, which `kubectl apply` cannot tell from the first.
 - op: replace
   path: /spec/template/spec/topologySpreadConstraints/0/whenUnsatisfiable

@@ -1,4 +1,4 @@
-# Choose a storage class that does not fail together with the hosts' volumes.
+# Choose a storage class that will not fail together with the hosts' volumes.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -18,7 +18,7 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      # No deadline, since a large backup may take days. The command fails by itself if the cluster stops answering.
+      # There is no deadline, because a large backup may take days. The command fails by itself if the cluster stops answering.
       backoffLimit: 2
       template:
         metadata:
@@ -36,7 +36,7 @@ spec:
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile:
               type: RuntimeDefault
-          # The backup comes first, so that old ones are deleted only after a good new one.
+          # The backup comes first, so that old backups are deleted only after a new one has succeeded.
           initContainers:
             - name: backup
               image: carillon:0.9.0
@@ -74,7 +74,7 @@ spec:
                 secretName: carillon-backup
                 # 0440
                 defaultMode: 288
-            # Only the authority's certificate, not the hosts' key.
+            # Mount only the CA certificate, not the hosts' private key.
             - name: tls
               secret:
                 secretName: carillon-tls

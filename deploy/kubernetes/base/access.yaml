@@ -1,4 +1,4 @@
-# A pod may read its node, because no environment variable contains the zone.
+# Pods may read their Node object to find their zone, which is not available as an environment variable.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -6,11 +6,11 @@ metadata:
     app.kubernetes.io/name: carillon
 spec:
   serviceName: carillon
-  # No replicas: applying this file would reset the number that `kubectl scale` or the autoscaler has set.
-  # Start all pods at once, so that new ones join together, and none waits for another after all were lost.
+  # replicas is omitted, because applying this file would otherwise reset the number that `kubectl scale` or the autoscaler has set.
+  # Start all pods at once, so that new pods join together and pods do not wait for each other after a full outage.
   podManagementPolicy: Parallel
   minReadySeconds: 10
-  # ../update.sh replaces the pods. A rolling update would take the next pod even while another one is down.
+  # ../update.sh replaces the pods. A rolling update would stop the next pod even while another one is down.
   updateStrategy:
     type: OnDelete
   persistentVolumeClaimRetentionPolicy:
@@ -26,9 +26,9 @@ spec:
     spec:
       serviceAccountName: carillon
       automountServiceAccountToken: false
-      # A service named carillon would set environment variables with the prefix of our settings.
+      # A service named carillon would otherwise set CARILLON_* environment variables, which look like settings.
       enableServiceLinks: false
-      # After its drain, a host needs seconds to stop. Killing it loses no data, but makes the next start slower.
+      # After draining, a host needs a few seconds to stop. Killing it loses no data, but makes the next start slower.
       terminationGracePeriodSeconds: 190
       securityContext:
         runAsNonRoot: true
@@ -45,7 +45,7 @@ spec:
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: carillon
-      # The same zones over which the ring spreads replicas: see the init container.
+      # These are the same zones that the ring spreads replicas over: see the init container.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -95,16 +95,16 @@ spec:
               value: carillon-0.carillon.$(POD_NAMESPACE).svc:7620,carillon-1.carillon.$(POD_NAMESPACE).svc:7620,carillon-2.carillon.$(POD_NAMESPACE).svc:7620
             # Initial size of the set. Until this many hosts have joined for the first time, a write needs a quorum of them.
             - { name: CARILLON_FOUNDING_HOSTS, value: "3" }
-            # A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
+            # A host that is down for 30 minutes is replaced by a spare, or its partitions are copied to the other hosts.
             - { name: CARILLON_HEAL_AFTER_MS, value: "1800000" }
             - { name: CARILLON_BIND, value: 0.0.0.0 }
-            # The probes below use this port, so that an overload of applications does not make every pod unready.
+            # The probes below use this port, so that pods stay ready when applications overload the main HTTP port.
             - { name: CARILLON_OPS_PORT, value: "7170" }
             # A pod that is deleted keeps serving until no new clients are sent to it.
             - { name: CARILLON_HTTP_DRAIN_MS, value: "7000" }
             - { name: CARILLON_CONFIG, value: /run/carillon/settings/carillon.yaml }
             - { name: CARILLON_DATA, value: /var/lib/carillon/host }
-            # One less than the CPU limit below. The rest is for nats-server, the HTTP door and repair.
+            # One less than the CPU limit below. The remaining core is for nats-server, the HTTP interface and repair.
             - { name: CARILLON_THREADS, value: "3" }
             - { name: CARILLON_TOKEN_FILE, value: /run/carillon/credentials/token }
             - { name: CARILLON_CLUSTER_SECRET_FILE, value: /run/carillon/credentials/cluster-secret }
@@ -120,7 +120,7 @@ spec:
             - { name: link-0, containerPort: 7520 }
             - { name: link-1, containerPort: 7521 }
             - { name: link-2, containerPort: 7522 }
-          # Twelve hours, because the first start from a snapshot reads the whole table. A start that fails exits by itself.
+          # Twelve hours, because the first start from a snapshot reads the whole table. A host that fails to start exits by itself.
           startupProbe:
             httpGet: { path: /healthz, port: ops, scheme: HTTPS }
             periodSeconds: 5
@@ -131,8 +131,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Checks only whether this pod can serve requests. /readyz also requires a quorum: without one, no pod would remain for reads that need fewer
-          # replicas, and clients would not learn why other requests are refused.
+          # Checks only whether this pod can serve requests. /readyz also requires a quorum, so losing the quorum would make every pod
+          # unready. Reads that need fewer replicas would then fail too, and clients would not learn why requests are refused.
           readinessProbe:
             httpGet: { path: "/healthz?ready", port: ops, scheme: HTTPS }
             periodSeconds: 5

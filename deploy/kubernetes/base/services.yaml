@@ -1,4 +1,5 @@
-# A name for each host: carillon-0.carillon.carillon.svc. The names resolve before a host is ready, because hosts find each other by them.
+# Gives each host a DNS name, such as carillon-0.carillon.carillon.svc. The names resolve before a host is ready, because hosts use
+# them to find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +17,7 @@ spec:
     - { name: nats, port: 7420, targetPort: nats }
     - { name: route, port: 7620, targetPort: route }
 ---
-# Any host that is ready, for clients that do not know the hosts yet.
+# Routes to any host that is ready, for clients that do not know the hosts yet.
 apiVersion: v1
 kind: Service
 metadata:

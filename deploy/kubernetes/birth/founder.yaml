@@ -8,7 +8,7 @@ spec:
     spec:
       containers:
         - name: host
-          # Without CARILLON_JOIN, a host founds a cluster. The other pods join this one, even if all start together.
+          # Without CARILLON_JOIN, a host creates a new cluster. The other pods join this one, even if all start together.
           command:
             - /bin/sh
             - -c
