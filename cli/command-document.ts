@@ -15,13 +15,14 @@ const introduction = `# The command line
 
 This is the operator's reference of all commands.
 
-\`carillon\` runs hosts and manages clusters; in a checkout, or in a project that has the package, write \`npx carillon\`. Elsewhere,
-npx would ask the registry for a package of that name, which is not this one. \`carillon COMMAND --help\` has a command's
-options, limits and formats, and the role that it needs.
+\`carillon\` runs hosts and manages clusters. In a checkout, or in a project that has installed the package, run it as
+\`npx carillon\`. Do not use npx anywhere else: it would look in the registry for a package of that name, which is not this one.
+\`carillon COMMAND --help\` describes a command's options, limits and output formats, and the role that it requires.
 
-Results go to standard output; notes, progress and errors go to standard error. Tables fit the screen, so use \`--json\` for
-programs. A terminal gets colours, unless \`NO_COLOR\` is set, and control characters as escapes such as \`\\x1b\`. A pipe or file
-gets the exact bytes. If the output of \`export\`, \`token\`, \`user\` or \`init\` goes to an empty file, only its owner can read it.
+Results go to standard output; notes, progress and errors go to standard error. Tables adapt to the width of the screen, so use
+\`--json\` in scripts. On a terminal, output is coloured unless \`NO_COLOR\` is set, and control characters are shown as escapes such
+as \`\\x1b\`. A pipe or file receives the exact bytes. If you redirect the output of \`export\`, \`token\`, \`user\` or \`init\` to an empty
+file, the command makes that file readable only by its owner.
 
 KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that begins with \`-\` after \`--\`: \`carillon put -- key -5\`.
 
@@ -29,24 +30,25 @@ KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that b
 
 | status | meaning |
 |---|---|
-| 0 | done |
-| 1 | failed: one sentence on standard error says why, with the code and figures of [errors.md](errors.md) |
+| 0 | success |
+| 1 | failure: one sentence on standard error gives the reason, with the error code and figures described in [errors.md](errors.md) |
 | 2 | invalid command line, such as an option that would have no effect: nothing was done. A host with invalid settings exits with 1, unless \`CARILLON_INVALID_SETTINGS_STATUS\` is 2 |
-| 3 | \`carillon host\`: the host was removed, or had left before this start. Do not start it again with this directory |
+| 3 | \`carillon host\`: the host was removed, or had left the cluster before it was started. Do not start it again with this directory |
 
-If the reader of its output goes away, a command completes its work, and ends with the status of that. But \`keys\`, \`watch\`,
-\`changes\`, \`log\` and \`top\` stop with 0, and an incomplete \`export\` stops with 1.`
+If its output pipe is closed early, a command still completes its work and exits with the usual status. The exceptions are \`keys\`,
+\`watch\`, \`changes\`, \`log\` and \`top\`, which stop with status 0, and an incomplete \`export\`, which stops with status 1.`
 
-const silentHosts = `A host is silent if it cannot be reached, or accepts the connection and does not answer. Commands then ask the next one, from
-\`--servers\` or from the addresses that a server or the ring names. Give several \`--servers\`: a host that is frozen together with
-its server cannot name the others.
+const silentHosts = `A host is silent if it cannot be reached, or if it accepts the connection but does not answer. Commands then try the next host,
+taken from \`--servers\` or from the addresses that a NATS server or the ring provides. List several hosts in \`--servers\`, because a
+host that is frozen together with its NATS server cannot provide the addresses of the others.
 
-- A silent host costs about half a second, and standard error names it. With \`--json\`, commands that print one object about the
-  cluster or a key add \`"silent":[{"server","why"}]\`.
-- Read requests go to another host if the first is slow. A change is sent to only one host, which has just answered. Without a
-  reply the command ends with status 1 and \`outcome indeterminate\`: check whether the change was made before you repeat it.`
+- A silent host delays the command by about half a second, and is reported on standard error. With \`--json\`, commands that print
+  one object about the cluster or a key add \`"silent":[{"server","why"}]\`.
+- Read requests go to another host if the first is slow. A change is sent to only one host, which has just answered. If that
+  host does not reply, the command exits with status 1 and \`outcome indeterminate\`. Check whether the change was made before you
+  repeat it.`
 
-const taking = `To read a value and delete it, so that only one caller gets it, delete on condition of the ETag that you have read:
+const taking = `To read and delete a value so that only one caller gets it, make the delete conditional on the ETag that you read:
 
 \`\`\`sh
 found=$(carillon get "$key" -b tokens --json) &&
@@ -70,9 +72,9 @@ export async function commandDocument(): Promise<string> {
     introduction,
     '## Commands',
     ['| command | what it does |', '|---|---|', ...commands].join('\n'),
-    '`del`, `incr`, `ls` (for `keys`), `bucket list` and `version` work, too.',
+    '`del`, `incr`, `ls` (for `keys`), `bucket list` and `version` also work.',
     '## Connection',
-    `For every command that talks to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
+    `These options apply to every command that connects to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
     optionTable(addConnectionOptions(new Command())),
     '## Embedded stores',
     embeddedText(),
@@ -80,10 +82,14 @@ export async function commandDocument(): Promise<string> {
     '## Silent hosts',
     silentHosts,
     '## Reading',
-    quorumText(program, '--pr', 'A number overrides `--consistency`; the defaults are the bucket’s.'),
+    quorumText(program, '--pr', 'An explicit number of replicas overrides `--consistency`. The defaults come from the bucket.'),
     optionTable(addQuorumOptions(new Command(), 'read', true)),
     '## Writing',
-    quorumText(program, '--pw', 'A `flushed` write survives a power failure, a `committed` one the death of the process.'),
+    quorumText(
+      program,
+      '--pw',
+      'A `flushed` write survives a power failure, and a `committed` write survives a crash of the process.'
+    ),
     optionTable(addQuorumOptions(new Command(), 'write', true)),
     '## Take a value',
     taking
@@ -99,12 +105,15 @@ function quorumText(program: Command, flag: string, more: string): string {
       .map(([name]) => `\`${name}\``)
     return listed(names, names.length)
   }
-  return wrapped(`For ${namesOf(true)} and, without \`--receipt\`, for ${namesOf(false)}. ${more}`, 130).join('\n')
+  return wrapped(
+    `These options apply to ${namesOf(true)}. All except \`--receipt\` also apply to ${namesOf(false)}. ${more}`,
+    130
+  ).join('\n')
 }
 
 function embeddedText(): string {
   const names = allCommands.filter(({ takesData, group }) => takesData && group !== 'Data').map(({ name }) => `\`${name}\``)
-  const text = `The commands for data take \`--data DIR\` in place of the options above, and so do ${names.join(', ')}. They do not read \`CARILLON_DATA\`, and \`--timeout\` defaults to at least ${limits.sharedTimeoutMsDefault}. See [Operate an embedded store](operate-embedded.md#commands-and-the-console).`
+  const text = `The data commands accept \`--data DIR\` instead of the options above, and so do ${names.join(', ')}. They do not read \`CARILLON_DATA\`, and \`--timeout\` defaults to at least ${limits.sharedTimeoutMsDefault}. See [Operate an embedded store](operate-embedded.md#commands-and-the-console).`
   return wrapped(text, 130).join('\n')
 }
 

@@ -22,7 +22,7 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
     terminal.output.write(flags.json === true ? jsonLine(cluster, shown) : `${text}\n`)
   if (flags.abort === true) {
     const shown = await askAdmin(cluster, 'handover-abort', { datacenter }, flags.timeout, 'stands')
-    const state = (await isRunning(cluster, datacenter, flags)) ? 'and takes writes' : 'but its hosts are down: start them'
+    const state = (await isRunning(cluster, datacenter, flags)) ? 'and accepts writes' : 'but its hosts are down: start them'
     return print(shown, `datacenter ${datacenter} stays, ${state}`)
   }
   const request = { datacenter, ...(flags.acceptLoss === true && { accept_loss: true }) }
@@ -43,7 +43,7 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
     shown = { ...(await remove(shown.cursor)), removed, ...(warning !== undefined && { warning }) }
   }
   const hosts = shown.removed.length === 0 ? '' : `, with ${shown.removed.join(', ')}`
-  const heir = shown.heir === undefined ? '' : `; ${shown.heir} now decides its consistent keys`
+  const heir = shown.heir === undefined ? '' : `; ${shown.heir} has taken over its consistent buckets`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
   if (shown.waits_for !== undefined) {
     const remedy = `wait for ${shown.waits_for.join(', ')}, and run this again; or add --accept-loss`
@@ -69,11 +69,13 @@ async function retire(
     const text =
       cursor === null
         ? `${datacenter} has handed everything over: stop its hosts now, and it will be removed`
-        : `${datacenter} takes no more writes; keep it running. Waiting for ${waitsFor.join(', ')}`
+        : `${datacenter} no longer accepts writes; keep it running. Waiting for ${waitsFor.join(', ')}`
     if (text !== lastText) await (flags.json === true ? terminal.errors : terminal.output).write(`${text}\n`)
     lastText = text
     if (signal.aborted || clock.now() >= endMs)
-      throw new CommandFailure(`${datacenter} is not removed yet, and takes no writes: run this again, or cancel with --abort`)
+      throw new CommandFailure(
+        `${datacenter} has not been removed yet, and does not accept writes: run this again, or cancel with --abort`
+      )
     await pause(clock, pollMs)
     if (cursor !== null) shown = await askAdmin(cluster, 'handover', { datacenter, cursor }, flags.timeout, 'stands')
   }

@@ -62,7 +62,7 @@ export async function simulateDense(terminal: Terminal, [from, to]: readonly [nu
   if (sums.runs < total) throw new CommandFailure(`interrupted after ${sums.runs} of ${total} runs`)
   const missed = rareBranches.filter(branch => branches[branch] === 0)
   if (missed.length > 0 && total >= completeRunsMin && denseKinds.every(kind => flags.dense.includes(kind)))
-    throw new CommandFailure(`${total} runs say nothing about these branches, since none has reached them: ${missed.join('; ')}`)
+    throw new CommandFailure(`${total} runs never reached these branches, so they were not tested: ${missed.join('; ')}`)
 }
 
 async function runAll(
@@ -80,7 +80,7 @@ async function runAll(
         stop,
         take: (result, { seed, kind }) => {
           if (!result.ok)
-            throw new Error(`the simulation of seed ${seed}, ${kind}, broke off: ${result.error.message}`, {
+            throw new Error(`the simulation of seed ${seed}, ${kind}, was aborted: ${result.error.message}`, {
               cause: result.error
             })
           take(result.value)

@@ -56,7 +56,9 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   addAdminOptions(command).action((named: string | string[] | undefined, flags: Flags) => {
     const { datacenter } = flags
     if (datacenter !== undefined && (named !== undefined || flags.wait === true))
-      throw new UsageError('--datacenter takes no HOST or --wait: it removes all hosts there, and always waits')
+      throw new UsageError(
+        '--datacenter cannot be used with HOST or --wait: it removes all hosts of the datacenter, and always waits'
+      )
     if (named === undefined && datacenter === undefined)
       throw new UsageError('the host is missing: give its name, or --datacenter NAME')
     if (flags.wait !== true && datacenter === undefined) refuseUnused(command, ['--within'], 'without --wait')
@@ -72,7 +74,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       if (isStaged) {
         if (flags.wait === true || flags.abort === true)
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
-        refuseUnused(command, ['--ignore-room'], 'without --now: give it to carillon commit')
+        refuseUnused(command, ['--ignore-room'], 'without --now (pass it to carillon commit instead)')
       }
       if (flags.abort !== true && flags.json !== true) await warnOfZones(terminal, flags, cluster, hosts)
       if (change.several !== undefined && hosts.length > 1) return change.several(terminal, flags, cluster, hosts)
@@ -97,8 +99,10 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       })
       await print(terminal, flags, cluster, shown)
       if (mayLose) await repairAfterLoss(terminal, cluster, shown.stands === change.done)
-      if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: --abort cancels the change')
-      if (isInProgress(shown)) throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
+      if (isInterrupted)
+        throw new CommandFailure('interrupted, but the change continues on the hosts: --abort cancels the change')
+      if (isInProgress(shown))
+        throw new CommandFailure(`not complete after ${flags.within} seconds, but the change continues on the hosts`)
       if (shown.stands !== change.done)
         throw new CommandFailure(`${host} stays in the cluster: see the hosts' logs for the reason`)
     })
@@ -148,12 +152,12 @@ const sentences: Readonly<Record<string, string>> = Object.freeze({
   up: 'stays',
   joining: 'joins',
   leaving: 'leaves',
-  drained: 'owns no partitions any more, and is handing over its hints',
+  drained: 'no longer owns any partitions, and is handing over its hints',
   left: 'has left the cluster',
   removing: 'is being removed',
   removed: 'was removed from the cluster'
 })
 
 function textOf({ host, stands, waits_for }: ChangeShown): string {
-  return `${host} ${sentences[stands] ?? stands}${waits_for.length === 0 ? '' : `; it waits: ${waits_for.join(', ')}`}`
+  return `${host} ${sentences[stands] ?? stands}${waits_for.length === 0 ? '' : `; waiting: ${waits_for.join(', ')}`}`
 }

@@ -18,7 +18,7 @@ export function repairedText({ bucket, pointers, empty, stale }: JobsRepaired): 
  */
 export async function repairAfterLoss(terminal: Terminal, cluster: Cluster, isComplete: boolean): Promise<void> {
   const say = (line: string) => terminal.errors.write(`${printable(line)}\n`)
-  const advice = 'warning: jobs may have lost their pointers: run carillon jobs repair once the removal is complete'
+  const advice = 'warning: some jobs may no longer be visible to workers: run carillon jobs repair once the removal is complete'
   const repair = new JobRepair(new CutRequests(cluster), terminal.clock)
   try {
     const buckets = await repair.buckets()

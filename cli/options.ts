@@ -147,7 +147,7 @@ export function addDirectoryOptions(command: Command): Command {
     .addOption(wholeOption('--pair-bytes-max <BYTES>', limit, 1, limits.pairBytesCeiling))
     .hook('preAction', () => {
       const { data, timeout: timeoutMs } = command.opts<AdminFlags>()
-      if (data === '') throw new UsageError('--data is empty: name the directory of a store')
+      if (data === '') throw new UsageError('--data is empty: specify the directory of a store')
       if (data === undefined) refuseUnused(command, ['--storage-keys-file', '--pair-bytes-max'], 'without --data')
       else if (command.getOptionValueSource('timeout') === 'default')
         command.setOptionValueWithSource('timeout', Math.max(timeoutMs, limits.sharedTimeoutMsDefault), 'default')
@@ -279,7 +279,7 @@ function serversOf(text: string): readonly string[] {
 }
 
 export function clusterOf(text: string): string {
-  if (!/^[A-Za-z0-9_-]{1,64}$/.test(text)) throw new InvalidArgumentError('Expected 1 to 64 of A-Z a-z 0-9 _ -.')
+  if (!/^[A-Za-z0-9_-]{1,64}$/.test(text)) throw new InvalidArgumentError('Expected 1 to 64 characters from A-Z a-z 0-9 _ -.')
   return text
 }
 

@@ -35,7 +35,7 @@ export async function awaitPlan(
   if (isEarlier) await terminal.errors.write('warning: nothing was staged, so this is the result of the earlier plan\n')
   const beganMs = clock.now()
   const isInterrupted = 'id' in plan && (await follow(terminal, flags, cluster, plan))
-  if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: carillon abort cancels the plan')
+  if (isInterrupted) throw new CommandFailure('interrupted, but the plan continues on the hosts: carillon abort cancels the plan')
   const undone = await undoneOf(terminal, flags, cluster, plan.changes)
   const seconds = Math.round((clock.now() - beganMs) / 100) / 10
   const moved = { replicas: before?.replicas_to_move ?? 0, bytes: before?.bytes_to_move ?? 0 }
@@ -63,7 +63,7 @@ function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: Plan
       if (plan === null || plan.id !== id) return false
       if (signal.aborted) return true
       if (terminal.clock.now() >= endMs)
-        throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
+        throw new CommandFailure(`not complete after ${flags.within} seconds, but the plan continues on the hosts`)
       const text = textOf(plan.changes, plan.waits_for)
       if (flags.json !== true && text !== lastText) await terminal.output.write(`${text}\n`)
       lastText = text
@@ -75,7 +75,7 @@ function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: Plan
 function textOf(changes: readonly Change[], waitsFor: readonly string[]): string {
   const current = changes.find(({ stands }) => stands !== 'done' && stands !== 'void')
   const doneCount = changes.filter(({ stands }) => stands === 'done').length
-  const waits = waitsFor.length === 0 ? '' : `; it waits: ${waitsFor.join(', ')}`
+  const waits = waitsFor.length === 0 ? '' : `; waiting: ${waitsFor.join(', ')}`
   return `${doneCount} of ${changes.length} done${current === undefined ? '' : `, ${changeText(current)}`}${waits}`
 }
 

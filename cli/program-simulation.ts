@@ -67,7 +67,7 @@ const kinds = {
   async outages(seed: number, observer: Observer, sizes: Sizes) {
     const scenario = { ...drawOutageScenario(seed), ...sizes }
     const outcome = await runOutage(scenario, observer.onLine)
-    return { outcome, setting: outageScenarioText(scenario), figure: `${outcome.refused} refused for room` }
+    return { outcome, setting: outageScenarioText(scenario), figure: `${outcome.refused} refused for lack of space` }
   }
 }
 

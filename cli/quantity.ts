@@ -19,7 +19,7 @@ export type QuantityUnit = 'count' | 'bytes' | 'network' | 'share'
 const examples: Readonly<Record<QuantityUnit, string>> = Object.freeze({
   count: '250000, 250k or 10M',
   bytes: '16GB or 512MiB',
-  network: '1Gbit (a second) or 125MB',
+  network: '1Gbit (per second) or 125MB',
   share: '0.3 or 30%'
 })
 
@@ -46,7 +46,7 @@ function scaled(value: number, rest: string, unit: QuantityUnit): number | undef
 
 /** @param text a valid quantity @returns how it is read, as the end of a sentence, if its author may have meant something else */
 export function doubtAbout(text: string, unit: QuantityUnit): string | undefined {
-  if (unit === 'network' && !/(?:bit|B)$/.test(text)) return `is read as bytes a second: write ${text}bit or ${text}B`
+  if (unit === 'network' && !/(?:bit|B)$/.test(text)) return `is read as bytes per second: write ${text}bit or ${text}B`
   if (unit === 'share' && Number(text) > 1) {
     const percent = Number((100 * Number(text)).toPrecision(15))
     return `is read as ${percent} %: write ${text}% or ${percent}%`

@@ -100,7 +100,7 @@ function outcomeOf({ info, threads }: Recording, { until = Number.POSITIVE_INFIN
       outcome.states[`${thread}.${name}`] = actor === undefined && summary !== null ? summary : stateView(state, shownText)
   }
   if (figures.steps === 0 && actor !== undefined)
-    throw new CommandFailure(`the recording has no actor ${printable(actor)}: leave out --actor to see which there are`)
+    throw new CommandFailure(`the recording has no actor ${printable(actor)}: leave out --actor to list the recorded actors`)
   return outcome
 }
 
@@ -132,7 +132,7 @@ function textOf({ output }: Terminal, { info }: Recording, outcome: Outcome, { u
   const { steps, skipped } = figures
   const lines = [
     `${painted(output, 'bold', info.host)}, release ${info.release}, ${info.began}, ${info.seconds} s: ${info.ended}`,
-    `${counted(steps, 'step')} of ${counted(Object.keys(states).length, 'actor')}${skipped === 0 ? '' : `, ${skipped} left out, since the state was no longer known`}`
+    `${counted(steps, 'step')} of ${counted(Object.keys(states).length, 'actor')}${skipped === 0 ? '' : `, ${skipped} skipped because the actor’s state was no longer known`}`
   ]
   const list = (title: string, found: readonly Found[], count: number): void => {
     if (count === 0) return
@@ -143,7 +143,7 @@ function textOf({ output }: Terminal, { info }: Recording, outcome: Outcome, { u
   }
   list('Violations', violations, figures.violations)
   list('Differences from the recording', differences, figures.differences)
-  if (figures.differences === 0) lines.push('All actors decided as they did on the host.')
+  if (figures.differences === 0) lines.push('All actors behaved as they did on the host.')
   if (until !== undefined || actor !== undefined) lines.push('', 'States at the end', ...valueLines(states, '  '))
   return `${lines.join('\n')}\n`
 }

@@ -17,11 +17,11 @@ const aliases: ReadonlyMap<string, string> = new Map([
 ])
 
 const restarting =
-  'A service manager starts and stops hosts, as in systemctl restart carillon. Between two hosts, run carillon wait.'
+  'A service manager starts and stops hosts, as in systemctl restart carillon. Run carillon wait before you restart the next host.'
 
 /** Answers to words that are no command, and that spelling would lead astray. */
 const advice: ReadonlyMap<string, string> = new Map([
-  ['start', 'carillon host runs one host, and carillon dev a local cluster.'],
+  ['start', 'carillon host runs one host, and carillon dev runs a local cluster.'],
   ['stop', restarting],
   ['restart', restarting],
   ['upgrade', restarting],

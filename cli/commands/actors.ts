@@ -95,7 +95,7 @@ function changedText({ host, actor, state, restarted, suspended_ms: leftMs }: Ac
   const name = printable(actor)
   const others = restarted.filter(other => !actor.endsWith(`.${other}`)).map(printable)
   if (restarted.length > 0)
-    return `${name} of ${host} was restarted${others.length === 0 ? '' : `, and with it ${others.join(', ')}`}`
+    return `${name} of ${host} was restarted${others.length === 0 ? '' : `, along with ${others.join(', ')}`}`
   return leftMs > 0 ? `${name} of ${host} is suspended for ${Math.ceil(leftMs / 1_000)} s` : `${name} of ${host} is ${state}`
 }
 
@@ -139,7 +139,7 @@ async function runWatch(terminal: Terminal, cluster: Cluster, actor: string, fla
   const { seconds, messages, timeout } = flags
   const begun = await askAdmin(cluster, 'actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout, 'handled')
   const { host, actor: actorName, left_ms: leftMs } = begun
-  await terminal.errors.write(`${printable(actorName)} of ${host} for ${seconds} s …\n`)
+  await terminal.errors.write(`watching ${printable(actorName)} of ${host} for ${seconds} s …\n`)
   await interruptible(terminal, signal => pause(terminal.clock, leftMs, signal))
   const listed: WatchedMessage[] = []
   for (;;) {
@@ -151,7 +151,7 @@ async function runWatch(terminal: Terminal, cluster: Cluster, actor: string, fla
 }
 
 async function watchText({ output }: Terminal, { handled, messages, kinds }: Watched): Promise<string> {
-  if (handled === 0) return 'it handled no message\n'
+  if (handled === 0) return 'the actor handled no messages\n'
   const rows = messages.map(({ at_ms, kind, from, bytes, waited_ms, took_ms, crashed }) => [
     at_ms.toFixed(1),
     crashed ? `${kind} (crashed)` : kind,
@@ -169,7 +169,7 @@ async function watchText({ output }: Terminal, { handled, messages, kinds }: Wat
     slowest_ms.toFixed(3)
   ])
   const table = await tableOf(output, ['KIND', 'MESSAGES', 'BYTES', 'TOOK', 'SLOWEST'], sums)
-  const first = rows.length < handled ? `, the first ${rows.length} above` : ''
+  const first = rows.length < handled ? `, of which the first ${rows.length} are shown above` : ''
   return `${list}${list === '' ? '' : '\n'}${table}${counted(handled, 'message')}${first}; times in ms\n`
 }
 
@@ -313,7 +313,7 @@ function textOf({ output }: Terminal, shown: ActorNamed & ActorShown): string {
   const { host, actor, kind, state, restarts, mailbox, contents, summary, crashes } = shown
   const lines = [
     `${painted(output, 'bold', printable(actor))} of ${host}: ${printable(kind)}, ${state}`,
-    `mailbox   ${mailbox.length} of ${mailbox.limit} messages wait; ${mailbox.handled} handled, ${mailbox.refused} refused`,
+    `mailbox   ${mailbox.length} of ${mailbox.limit} messages queued; ${mailbox.handled} handled, ${mailbox.refused} refused`,
     `restarts  ${restarts}`
   ]
   if (summary !== undefined) lines.push('summary', ...valueLines(summary, '  '))

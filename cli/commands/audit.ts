@@ -62,7 +62,7 @@ async function list(terminal: Terminal, cluster: Cluster, flags: Flags): Promise
     .toReversed()
     .map(entry => (flags.json === true ? JSON.stringify(entry) : entryText(terminal.output, entry)))
   if (lines.length > 0) await terminal.output.write(`${lines.join('\n')}\n`)
-  if (more) await terminal.errors.write('older entries were left out: raise --limit, or search for less\n')
+  if (more) await terminal.errors.write('older entries were left out: raise --limit, or narrow the search\n')
   const silent = hosts.filter(({ reached }) => !reached).map(({ host }) => host)
   if (silent.length > 0) await terminal.errors.write(`no answer from ${silent.join(', ')}: those entries are missing\n`)
 }
@@ -79,7 +79,7 @@ async function verify(terminal: Terminal, cluster: Cluster, { host, timeout, jso
     })
     await terminal.output.write(`${printable(lines.join('\n'))}\n`)
   }
-  if (!checked.intact) throw new CommandFailure('the audit is not intact, or hosts did not answer')
+  if (!checked.intact) throw new CommandFailure('the audit log has been modified, or some hosts did not answer')
 }
 
 function entryText(output: TextSink, entry: AuditEntryShown): string {

@@ -174,9 +174,9 @@ async function checkCut(directory: BackupDirectory, { id }: Manifest, signal: Ab
   const check = new VerifyRun(directory, damage => say(damageText(damage)))
   await check.verify([id], signal)
   if (check.damages.length > 0)
-    throw new CommandFailure(`backup ${id} is damaged: check the disk, and back up without --incremental`)
+    throw new CommandFailure(`backup ${id} is damaged: check the disk, and make a new backup without --incremental`)
   if (signal.aborted)
-    throw new CommandFailure(`backup ${id} is complete, but its check was interrupted: run carillon backup verify`)
+    throw new CommandFailure(`backup ${id} is complete, but its verification was interrupted: run carillon backup verify`)
 }
 
 function figuresText({ done, partitions, unchanged, read, readBytes }: BackupFigures): string {
@@ -259,7 +259,7 @@ async function verifyCuts(terminal: Terminal, directory: BackupDirectory, flags:
             damages,
             interrupted: signal.aborted
           })
-        : `${counted(ids.length, 'backup')}, ${counted(segments, 'file')}, ${counted(records, 'record')}, ${bytesText(bytes)}: ${damages.length === 0 ? 'no damage' : `${damages.length} damaged`}${unused === 0 ? '' : `; ${unused} files belong to no backup`}`
+        : `${counted(ids.length, 'backup')}, ${counted(segments, 'file')}, ${counted(records, 'record')}, ${bytesText(bytes)}: ${damages.length === 0 ? 'no damage' : `${damages.length} damaged`}${unused === 0 ? '' : `; ${unused} files are not part of any backup`}`
     await terminal.output.write(`${text}\n`)
     if (signal.aborted) throw new CommandFailure('interrupted before everything was checked')
     if (damages.length > 0)
@@ -287,7 +287,7 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
     cut.is_partial
       ? `partial: without ${cut.unread.join(', ')}`
       : cut.away_datacenters.length > 0
-        ? `may lack writes of ${printable(cut.away_datacenters.join(', '))}`
+        ? `may be missing writes from ${printable(cut.away_datacenters.join(', '))}`
         : 'complete'
   ])
   await terminal.output.write(
@@ -298,7 +298,9 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
 async function pruneCuts(terminal: Terminal, directory: BackupDirectory, flags: PruneFlags): Promise<void> {
   const plan = await planPrune(directory, flags.keep, terminal.clock.wallMs())
   for (const id of plan.misdated)
-    await terminal.errors.write(`warning: backup ${id} began in the future by this clock, so it is kept but not counted\n`)
+    await terminal.errors.write(
+      `warning: backup ${id} has a start time in the future, so it is kept but does not count toward --keep\n`
+    )
   const isDry = flags.dryRun === true
   if (!isDry) await prune(directory, plan)
   const { kept, deleted } = plan

@@ -49,7 +49,7 @@ interface Flags extends ConnectionFlags {
 const interruptedText: Readonly<Record<BenchReport['run'], string>> = {
   full: 'only complete rows are shown above',
   quick: 'only complete rows are shown above',
-  sustained: 'the last load above is shown up to that point'
+  sustained: 'the last row above covers only the time until then'
 }
 const hostsDefault = 3
 const hostsMax = 16
@@ -85,11 +85,11 @@ export function define(command: Command, terminal: Terminal): void {
     refuseUnused(
       command,
       ['--creds', '--nkey', '--inbox-prefix', '--tls-handshake-first'],
-      'on a benchmark, which logs in only with a token'
+      'in a benchmark, which can authenticate only with a token'
     )
     if (flags.rate !== undefined) refuseUnused(command, ['--in-flight'], 'with --rate')
     if (flags.door?.includes('client') === false)
-      refuseUnused(command, ['--reads-from', '--acks-from'], 'without the door client')
+      refuseUnused(command, ['--reads-from', '--acks-from'], 'unless --door includes client')
     if (!flags.op.includes('mixed')) refuseUnused(command, ['--read-share'], 'without --op mixed')
     const { runBench } = await import('../../bench/peers/bench.ts')
     const { formatBench } = await import('../../bench/peers/report-text.ts')

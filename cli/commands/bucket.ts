@@ -60,7 +60,7 @@ export function define(command: Command, terminal: Terminal): void {
     .summary('reset some or all of a bucket’s properties')
     .description('Reset the named properties of a bucket, or all of them, to the cluster’s defaults. Stored values are kept.')
     .argument('NAME', 'name of the bucket', bucketName)
-    .argument('[PROPERTY...]', `${propertyNames.join(', ')}; default: all`)
+    .argument('[PROPERTY...]', `properties to reset: ${propertyNames.join(', ')} (default: all)`)
     .option('--ignore-room', ignoreRoomHelp)
   addConnectionOptions(reset.addOption(timeoutOption())).action((bucket: string, names: string[], flags: Flags) =>
     withCluster(terminal, flags, async cluster => {

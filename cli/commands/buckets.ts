@@ -29,7 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
       await terminal.output.write(await tableOf(terminal.output, ['BUCKET', 'KEYS', 'BYTES', 'OWN PROPERTIES'], rows))
       if (coverage < 1)
         await terminal.errors.write(
-          `only ${Math.floor(coverage * 100)} % of the partitions were counted in time, so the sizes are too low\n`
+          `only ${Math.floor(coverage * 100)} % of the partitions were counted in time, so the sizes shown are too low\n`
         )
     })
   )

@@ -185,7 +185,7 @@ async function shownAsText(
   const reason =
     decidedBy === 'replicas'
       ? `the minimum for n = ${plan.n}, with ${counted(plan.failures, 'host')} allowed to be down`
-      : `fewer would not have enough ${resourceNames[decidedBy]}`
+      : `fewer hosts would not have enough ${resourceNames[decidedBy]}`
   const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${countText(host.pairs)} keys`
   const head = [
     labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
@@ -194,18 +194,18 @@ async function shownAsText(
     labelled(
       terminal.output,
       '',
-      `The fullest host holds ${keys}, at ${(totalOf(host.disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
+      `The fullest host holds ${keys}, using ${(totalOf(host.disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk space per key.`
     ),
     labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
     labelled(terminal.output, '', lossText(host)),
     ...outageTexts(estimate).map(text => labelled(terminal.output, '', text)),
     labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
-    labelled(terminal.output, '', 'A quiet host uses more CPU than estimated, since its batches are smaller.'),
+    labelled(terminal.output, '', 'A lightly loaded host uses more CPU than estimated, because its batches are smaller.'),
     ...warnings.map(warning => labelled(terminal.output, '', warning)),
     ''
   ].join('\n')
   const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], resourceRows(estimate))
-  if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
+  if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is calculated, and where each constant was measured.\n`
   const formulae = await tableOf(
     terminal.output,
     ['WHAT', 'FORMULA'],
@@ -222,24 +222,26 @@ function callerAdvice(estimate: CapacityEstimate): string[] {
   const { plan, hosts, host, decidedBy } = estimate
   const cores = usableCores(plan.caller, plan.hostCpu)
   const fewer = hostsIfAskingOwners(estimate) ?? hosts
-  const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count. The setting http.threadsPort lets more threads serve it, which this estimate leaves out.`
-  const noTeams = 'The CPU was measured with teams. Without them a request costs more, so plan for more hosts.'
+  const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count. The setting http.threadsPort lets more threads serve HTTP, but this estimate does not account for that.`
+  const noTeams = 'CPU use was measured with the teams placement. With spread, each request costs more, so plan for more hosts.'
   const forwarded = `${Math.round(100 * host.forwarded)} % of the requests are forwarded to an owner of their key.`
   return [
     ...(decidedBy === 'cpu' && cores < plan.hostCpu ? [oneThread] : []),
     ...(plan.placement === 'spread' && hosts > plan.n ? [noTeams] : []),
-    ...(fewer < hosts ? [`${forwarded} Callers that ask the owners need ${counted(fewer, 'host')}: see --caller.`] : [])
+    ...(fewer < hosts
+      ? [`${forwarded} If clients send requests directly to the owners, you need ${counted(fewer, 'host')}: see --caller.`]
+      : [])
   ]
 }
 
 function memoryAdvice({ hotShare }: CapacityPlan): string {
   const share = `${Number((100 * hotShare).toPrecision(3))} %`
-  return `That keeps ${share} of the data in memory. For fewer hosts, raise --host-memory, or lower --hot-share if more gets may wait for the disk.`
+  return `That keeps ${share} of the data in memory. For fewer hosts, raise --host-memory, or lower --hot-share if it is acceptable for more gets to wait for the disk.`
 }
 
 function lossText({ mates, refillSeconds }: Demand): string {
   if (refillSeconds === undefined) return 'No other host has its keys.'
-  return `If it dies, its requests and a refill of about ${timeText(refillSeconds)} fall to ${counted(mates, 'host')}.`
+  return `If it fails, its load moves to ${counted(mates, 'host')}, and restoring its data takes about ${timeText(refillSeconds)}.`
 }
 
 /** A shorter outage than a long weekend may pass before an operator acts. */
@@ -253,8 +255,10 @@ function outageTexts({ plan, hosts, host: { outage } }: CapacityEstimate): strin
   const share = `${Number((100 * plan.shortLivedShare).toPrecision(3))} %`
   const healing = hosts === 3 && plan.n === 3 ? 'healing with a spare host or healToTwo' : 'healing'
   return [
-    `An outage of one host fits on the other disks for about ${time}. Nothing expired or deleted is erased meanwhile, so each grows by ${bytesText(3_600 * bytesPerSecond, 'decimal')} an hour if ${share} of the writes create short-lived keys: see --short-lived-share.`,
-    ...(seconds < outageSecondsAmple ? [`If an operator may need longer, use larger disks, or turn on ${healing}.`] : [])
+    `If one host is down, the other disks fill up in about ${time}. Expired and deleted data is not erased during an outage, so disk use on each host grows by ${bytesText(3_600 * bytesPerSecond, 'decimal')} an hour if ${share} of the writes create short-lived keys: see --short-lived-share.`,
+    ...(seconds < outageSecondsAmple
+      ? [`If an operator may need longer than that to respond, use larger disks, or turn on ${healing}.`]
+      : [])
   ]
 }
 
@@ -305,9 +309,10 @@ const hostsAdvisedMax = 300
 const tooManyHosts = `A cluster of over ${hostsAdvisedMax} hosts may not work: use larger hosts, or several clusters.`
 
 const overBudgetTexts = Object.freeze({
-  keyIndexes: 'The key indexes may not fit, which slows listings: raise keyIndexBytes.',
-  expiryLists: 'The lists of expiries do not fit, so each expiry costs more scanning: use more or larger hosts.',
-  tombstoneLists: 'The lists of tombstones do not fit, so purges scan their buckets: use more or larger hosts.'
+  keyIndexes: 'The key indexes may not fit in memory, which slows listings: raise keyIndexBytes.',
+  expiryLists:
+    'The lists of expiring keys do not fit in memory, so erasing expired keys requires more scanning: use more or larger hosts.',
+  tombstoneLists: 'The lists of tombstones do not fit in memory, so purges scan their buckets: use more or larger hosts.'
 })
 
 function warningsOf({ plan, hosts, host }: CapacityEstimate): string[] {

@@ -34,8 +34,9 @@ export function define(command: Command, terminal: Terminal): void {
       whileRead(terminal, async signal => {
         const say = (color: 'dim' | 'yellow', text: string): void =>
           void terminal.errors.write(painted(terminal.errors, color, `${text}\n`))
-        const onGap = ({ why }: ChangesGap): void => say('yellow', `${why}: all keys follow, and then their changes`)
-        const onCurrent = (): void => say('dim', 'these were all keys')
+        const onGap = ({ why }: ChangesGap): void =>
+          say('yellow', `${why}: printing all existing keys, followed by their changes`)
+        const onCurrent = (): void => say('dim', 'all existing keys have been printed')
         const { bucket, prefix, since } = flags
         let left = flags.limit ?? Number.POSITIVE_INFINITY
         let position = since ?? ''

@@ -42,7 +42,7 @@ export function deleteKeys(
           onProgress: soFar => (deleted = soFar.deleted)
         })
       } catch (error) {
-        throw signal.aborted ? new CommandFailure(`interrupted with ${text()}: run the command again for the others`) : error
+        throw signal.aborted ? new CommandFailure(`interrupted with ${text()}: run the command again to delete the rest`) : error
       } finally {
         await progress.end()
       }

@@ -17,7 +17,7 @@ Interrupting the command does not stop the plan.
 
 --wait also follows a plan that is already running, and reports the result of a plan that ended within the last minute. In both
 cases it warns that nothing was staged, and --json adds already: true and reports 0 as moved. In scripts, chain the staging
-command and the commit with &&.`
+command and the commit with &&, so that a failure to stage is not mistaken for success.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {

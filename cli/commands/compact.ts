@@ -85,7 +85,7 @@ async function compact(terminal: Terminal, cluster: Cluster, flags: Flags): Prom
   const ignored = (['packing', 'divide'] as const).find(name => flags[name] !== undefined && begun[name] !== flags[name])
   if (ignored !== undefined)
     throw new CommandFailure(
-      `the host that answered does not know --${ignored}, and began a plain compaction: name a newer one in --servers`
+      `the host that answered does not support --${ignored}, and started a plain compaction: specify a newer host in --servers`
     )
   const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
   const { host, bytes_before: before, bytes_after: after, error } = ended
@@ -114,7 +114,8 @@ async function awaitEnd(
         misses = 0
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
-        if (error.code === 'not_found') throw new CommandFailure(`${host} has restarted, which ends a compaction: try again`)
+        if (error.code === 'not_found')
+          throw new CommandFailure(`${host} has restarted, which cancelled the compaction: try again`)
         if (++misses === missesMax) throw error
       }
     }

@@ -72,8 +72,8 @@ export function define(command: Command, terminal: Terminal): void {
 
 /** An operator's shell lacks the variables of a service, so the check may have read less than the host does. */
 function whatWasRead({ file }: Configuration): string {
-  if (file !== undefined) return `checked ${file}, with the variables and flags of this command`
-  return 'no file was read, only defaults, variables and flags: to check a file, run this in the folder of carillon.yaml, or add --config FILE'
+  if (file !== undefined) return `checked ${file}, together with this command’s environment variables and flags`
+  return 'no file was read, only defaults, variables and flags: to check a file, run this in the folder that contains carillon.yaml, or add --config FILE'
 }
 
 function checked(flags: HostFlags): Configuration | ConfigurationError {

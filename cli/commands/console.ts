@@ -26,7 +26,7 @@ export function define(command: Command, terminal: Terminal): void {
 
 async function serve(terminal: Terminal, flags: Flags, interrupted: Promise<unknown>): Promise<void> {
   if (flags.data === undefined)
-    throw new UsageError('name an embedded store with --data DIR. The hosts of a cluster serve their own console, at /console')
+    throw new UsageError('specify an embedded store with --data DIR. The hosts of a cluster serve their own console, at /console')
   // Loaded here, since help and completion do not need a host's code.
   const { openDirectory } = await import('../connection/directory-store.ts')
   const { serveConsole } = await import('../../deploy/embedded/console-server.ts')
@@ -36,7 +36,9 @@ async function serve(terminal: Terminal, flags: Flags, interrupted: Promise<unkn
     const url = `${http}/console#token=${token}`
     await terminal.output.write(`${flags.json === true ? JSON.stringify({ url, http, token }) : url}\n`)
     if (flags.json !== true)
-      await terminal.errors.write(`Open this link to see the store in ${printable(flags.data)}. Ctrl-C ends the console.\n`)
+      await terminal.errors.write(
+        `Open this link to see the store in ${printable(flags.data)}. Press Ctrl-C to stop the console.\n`
+      )
     await interrupted
     await close()
   } finally {

@@ -32,9 +32,9 @@ export function define(command: Command, terminal: Terminal): void {
   addDataOptions(command, 'write', true).action(async (texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
     if (keys.length > 1 && flags.context !== undefined)
-      throw new UsageError('--context belongs to a single key: delete the others in another command')
+      throw new UsageError('--context applies to a single key: delete the other keys with a separate command')
     if (keys.length > 1 && flags.ifMatch !== undefined)
-      throw new UsageError('--if-match belongs to a single key: delete the others in another command')
+      throw new UsageError('--if-match applies to a single key: delete the other keys with a separate command')
     const options = { ...requestOptionsOf(flags), ifMatch: flags.ifMatch }
     await withCluster(terminal, flags, async cluster => {
       const outcomes = await Promise.allSettled(keys.map(key => cluster.delete(flags.bucket, key, flags.context, options)))

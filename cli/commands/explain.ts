@@ -41,7 +41,7 @@ async function screen(
   })
   const verdict = agree
     ? painted(output, 'green', 'the replicas that answered agree')
-    : painted(output, 'yellow', 'the replicas differ: a read repairs them')
+    : painted(output, 'yellow', 'the replicas differ: reading the key repairs them')
   const pending = hints
     .map(
       hint =>
@@ -49,6 +49,6 @@ async function screen(
     )
     .join('')
   const purge =
-    waits === null ? '' : `${labelled(output, '', `the tombstone is not purged yet: ${waits || 'it waits its turn'}`)}\n`
+    waits === null ? '' : `${labelled(output, '', `the tombstone is not purged yet: ${waits || 'it is waiting for its turn'}`)}\n`
   return `key ${keyLine(key)} of bucket ${bucket}, partition ${partition}\n${verdict}\n${purge}\n${await tableOf(output, headings, rows)}${pending}`
 }

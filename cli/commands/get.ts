@@ -48,7 +48,7 @@ async function showOne(terminal: Terminal, cluster: Cluster, key: Uint8Array, fl
   const found = await cluster.get(flags.bucket, key, requestOptionsOf(flags))
   if (found === undefined) {
     if (flags.json === true) await terminal.output.write(jsonLine(cluster, notFound(key)))
-    throw new CommandFailure(`key ${keyLine(key)} is not found in bucket ${flags.bucket}`)
+    throw new CommandFailure(`key ${keyLine(key)} was not found in bucket ${flags.bucket}`)
   }
   await (flags.json === true ? terminal.output.write(jsonOf(key, found, cluster)) : print(terminal, found, flags))
 }

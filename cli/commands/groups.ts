@@ -111,7 +111,7 @@ async function failingText(terminal: Terminal, groups: readonly GroupShown[]): P
     ])
   )
   const unnamed = groups.reduce((sum, { failing_count: count = 0 }) => sum + count, 0) - rows.length
-  if (rows.length === 0) return unnamed === 0 ? '' : `\n${counted(unnamed, 'failing key')}: naming them needs a grant\n`
+  if (rows.length === 0) return unnamed === 0 ? '' : `\n${counted(unnamed, 'failing key')}: you need a grant to see their names\n`
   const more = unnamed === 0 ? '' : `and ${counted(unnamed, 'more key')}\n`
   const advice = 'To give up on a change: carillon groups skip GROUP KEY --bucket BUCKET\n'
   return `\n${await tableOf(terminal.output, failingHeadings, rows)}${more}\n${advice}`

@@ -51,9 +51,9 @@ export function define(command: Command, terminal: Terminal): void {
       ])
       hangups.handle(undefined)
       await host.stop()
-      if (failure !== undefined) throw new CommandFailure(`host ${host.name} ended: ${failure.message}`)
+      if (failure !== undefined) throw new CommandFailure(`host ${host.name} stopped: ${failure.message}`)
       const removal = signal.aborted ? undefined : removalOf(settings.data)
-      if (removal !== undefined) throw new CommandFailure(`host ${host.name} ended: ${removal}`, departed)
+      if (removal !== undefined) throw new CommandFailure(`host ${host.name} stopped: ${removal}`, departed)
     })
   })
 }
@@ -76,7 +76,7 @@ function hostModule(): Promise<typeof MainThread> {
 
 /** Ends the process by a signal, since an exit would wait for threads that hang. The next start recovers as after a crash. */
 async function abandonStart({ errors }: Terminal, name: string): Promise<void> {
-  await errors.write(`carillon: host ${name} was told to stop, and ends without finishing its start\n`)
+  await errors.write(`carillon: host ${name} was asked to stop, and is exiting before it has finished starting\n`)
   process.removeAllListeners('SIGTERM').kill(process.pid, 'SIGTERM')
 }
 

@@ -149,7 +149,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
   command.action(async (path: string, flags: Flags) => {
     if (flags.blind === true && flags.create === true)
-      throw new UsageError('--blind and --create exclude each other: give only one')
+      throw new UsageError('--blind and --create cannot be used together: give only one')
     const file = await importFileOf(terminal, path)
     const isBucketGiven = command.getOptionValueSource('bucket') !== 'default'
     await withCluster(
@@ -253,7 +253,7 @@ async function* itemsOf(
     for (const member of ('pair' in item && item.pair.ignored) || []) {
       if (ignored.has(member) || ignored.size >= ignoredNamedMax) continue
       ignored.add(member)
-      say(`warning: the member ${JSON.stringify(member.slice(0, 64))} is not imported, first in line ${item.line}`)
+      say(`warning: the member ${JSON.stringify(member.slice(0, 64))} is not imported (first seen on line ${item.line})`)
     }
     if ('pair' in item)
       for (const { ttl = flags.ttl } of [item.pair, ...(item.pair.older ?? [])]) checkSeconds(ttl, ttlIn, item.pair.bucket, warn)

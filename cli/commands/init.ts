@@ -43,9 +43,9 @@ const doors = Object.keys(usualPorts) as Door[]
 const portOptions: Readonly<Record<Door, readonly [about: string, min: number, max: number]>> = {
   http: ['HTTP port of each host', 1, 65_535],
   nats: ['port for NATS clients', 1, 65_535],
-  links: ['first port of direct links, one for each data thread', 1, 65_471],
-  route: ['port for routes between hosts', 1, 65_535],
-  monitor: ['port of the monitor, on loopback; 0 takes any, for hosts on one machine', 0, 65_535]
+  links: ['first port for direct connections; each data thread uses one port', 1, 65_471],
+  route: ['port for NATS routes between hosts', 1, 65_535],
+  monitor: ['monitoring port, on loopback; use 0 for any free port if hosts share a machine', 0, 65_535]
 }
 const foundingOptions = ['--hosts', '--cluster', '--ops-port', ...doors.map(door => `--${door}-port`)]
 const addingOptions = ['--names', '--replaces', '--from', '--authority']
@@ -53,40 +53,49 @@ const addingOptions = ['--names', '--replaces', '--from', '--authority']
 const answerMsMax = 5_000
 
 export const notes = `
-The admin’s token goes to DIR/${adminTokenFile}, and to standard output unless that is a terminal. The next steps go to standard
-error. git and npm leave the directory out.
+The admin token is written to DIR/${adminTokenFile}, and also to standard output unless that is a terminal. The next steps are
+printed to standard error. The directory contains a .gitignore file, so git and npm ignore it.
 
---add copies the settings and secrets of a host’s folder in DIR, and prints the new folders. It asks the running cluster which names
-and addresses are in use, and changes no existing file.
+--add copies the settings and secrets from an existing host’s folder in DIR, and prints the paths of the new folders. It asks the
+running cluster which names and addresses are in use. Existing files are never changed.
 
 --json prints {token, hosts: [{address, name, folder}], authority}; with --add, {hosts: [{address, name, zone, folder}], from}.`
 
 /** `init [DIR]`: creates authority, certificates, secrets and settings for a new cluster, or for further hosts of one. */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .argument('[DIR]', 'the cluster’s directory; without --add it must not exist, or be empty', directoryDefault)
+    .argument('[DIR]', 'directory for the cluster’s files; without --add, it must be empty or not exist yet', directoryDefault)
     .description(
-      'Create what the hosts of a new cluster need to run beyond this machine: a private authority, certificates, secrets and a configuration for each host. With --add, prepare further hosts of that cluster. Needs openssl.'
+      'Create the files needed to run a new cluster on several machines: a private certificate authority, and a folder for each host with its certificate, secrets and configuration. With --add, prepare additional hosts for that cluster. Requires openssl.'
     )
-    .option('--hosts <NAMES>', 'addresses at which the hosts of a new cluster are reached, separated by commas', addressesOf)
-    .option('--add <NAMES>', 'addresses of hosts to add to the cluster in DIR, separated by commas', addressesOf)
-    .option('--zones <NAMES>', 'zone of each host, such as its rack, in the same order; replicas are spread over zones', zonesOf)
-    .option('--replaces <NAME>', 'with --add: the dead host whose place and zone the new host takes')
-    .option('--names <NAMES>', 'with --add: name of each host, in the same order (default: unused ones)', text =>
-      text.split(',').map(name => name.trim())
+    .option('--hosts <NAMES>', 'comma-separated addresses of the hosts of a new cluster', addressesOf)
+    .option('--add <NAMES>', 'comma-separated addresses of hosts to add to the cluster in DIR', addressesOf)
+    .option(
+      '--zones <NAMES>',
+      'zone of each host, such as its rack, in the same order as the addresses; replicas are spread over zones',
+      zonesOf
     )
-    .option('--from <FOLDER>', 'with --add: the host’s folder to copy, or a copy of its /etc/carillon (default: one in DIR)')
-    .option('--authority <FOLDER>', 'with --add: the folder with ca.pem and ca-key.pem (default: DIR/authority)')
-    .option('--cluster <NAME>', 'the cluster’s name', clusterOf, 'carillon')
+    .option('--replaces <NAME>', 'with --add: the dead host to replace; the new host takes over its place and zone')
+    .option(
+      '--names <NAMES>',
+      'with --add: name of each host, in the same order as the addresses (default: unused names)',
+      text => text.split(',').map(name => name.trim())
+    )
+    .option(
+      '--from <FOLDER>',
+      'with --add: host folder to copy the settings from, such as a copy of a host’s /etc/carillon (default: a folder in DIR)'
+    )
+    .option('--authority <FOLDER>', 'with --add: folder that contains ca.pem and ca-key.pem (default: DIR/authority)')
+    .option('--cluster <NAME>', 'name of the cluster', clusterOf, 'carillon')
   for (const door of doors) {
     const [about, min, max] = portOptions[door]
     command.addOption(wholeOption(`--${door}-port <PORT>`, `${about} (default: ${usualPorts[door]})`, min, max))
   }
-  const aboutOps = `port for probes, metrics and the console; 0 for none (default: ${opsPortOffset} above the HTTP port)`
+  const aboutOps = `port for probes, metrics and the console; 0 disables it (default: the HTTP port + ${opsPortOffset})`
   command
     .addOption(wholeOption('--ops-port <PORT>', aboutOps, 0, 65_535))
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, 3_650).default(365))
-    .option('--json', 'print JSON')
+    .option('--json', 'print the output as JSON')
     .action((directory: string, flags: Flags) => {
       const { hosts, add } = flags
       if (add !== undefined) {
@@ -144,7 +153,7 @@ async function describeIfRunning(
     const fault = faultOf(error)
     if (fault?.code === 'unauthorized')
       throw new Error(
-        `the cluster refuses the credentials that the new host would get (${fault.detail}): fetch the folder of a running host, and name it with --from`,
+        `the cluster refuses the credentials that the new host would get (${fault.detail}): fetch the folder of a running host, and specify it with --from`,
         { cause: error }
       )
     warn(`the cluster did not answer, so only the files were checked for names and addresses in use: ${(error as Error).message}`)
@@ -155,14 +164,16 @@ async function describeIfRunning(
 /** @throws {UsageError} an address is unusable or repeated, or a list does not have one entry for each host */
 function checkHosts(addresses: readonly string[], { zones, names }: Flags): void {
   const pattern = addresses.find(address => address.startsWith('*'))
-  if (pattern !== undefined) throw new UsageError(`${pattern} is a pattern: give the address of each host`)
+  if (pattern !== undefined) throw new UsageError(`${pattern} is a wildcard: give the address of each host`)
   const withPort = addresses.find(address => address.includes(':') && isIP(address) === 0)
   if (withPort !== undefined) throw new UsageError(`${withPort} is not an address: give a name or an IP address, without a port`)
   const repeated = addresses.find((address, at) => addresses.map(plainAddress).indexOf(plainAddress(address)) < at)
   if (repeated !== undefined) throw new UsageError(`${repeated} is given twice: each host needs an address of its own`)
   const hosts = counted(addresses.length, 'host')
   if (zones !== undefined && zones.length !== addresses.length)
-    throw new UsageError(`--zones names ${counted(zones.length, 'zone')} for ${hosts}: name one for each host; they may repeat`)
+    throw new UsageError(
+      `--zones names ${counted(zones.length, 'zone')} for ${hosts}: give one for each host; several hosts may have the same zone`
+    )
   if (names !== undefined && names.length !== addresses.length)
     throw new UsageError(`--names has ${counted(names.length, 'name')} for ${hosts}: give one for each host`)
 }
@@ -170,7 +181,7 @@ function checkHosts(addresses: readonly string[], { zones, names }: Flags): void
 function zonesOf(text: string): readonly string[] {
   const zones = text.split(',').map(zone => zone.trim())
   if (zones.every(zone => /^[\w.-]{1,64}$/.test(zone))) return zones
-  throw new InvalidArgumentError('Expected names of 1 to 64 of A-Z a-z 0-9 _ . -, separated by commas.')
+  throw new InvalidArgumentError('Expected names of 1 to 64 characters from A-Z a-z 0-9 _ . -, separated by commas.')
 }
 
 /** The ports that were given. @throws {UsageError} two would be the same */
@@ -195,7 +206,7 @@ function opsPortOf(ports: Ports, given: number | undefined): number {
     if (other !== undefined) throw new UsageError(`--${other}-port and --ops-port are both ${given}: change one of them`)
     if (given !== 0 && isOfLinks(given))
       throw new UsageError(
-        `--ops-port ${given} is among the ${limits.dataThreadsMax} ports from --links-port on: change one of them`
+        `--ops-port ${given} is within the range of ${limits.dataThreadsMax} ports that starts at --links-port: change one of them`
       )
     return given
   }
@@ -209,21 +220,21 @@ function nextSteps(directory: string, { hosts, authority }: ClusterSetUp): strin
   const inShell = (name: string): string => `'${resolve(directory, name).replaceAll("'", "'\\''")}'`
   const founder =
     hosts.length > 1
-      ? `\n     ${hosts[0]!.name} founds the cluster because it has the file ${foundingPath}.\n     If you give it another data directory, move that file there.`
+      ? `\n     ${hosts[0]!.name} creates the cluster because it has the file ${foundingPath}.\n     If you give it a different data directory, move that file there.`
       : ''
   return `
-The admin's token is in ${join(directory, adminTokenFile)}. Next:
+The admin token is in ${join(directory, adminTokenFile)}. Next steps:
 
   1. ${copyStep(hosts)}
-  2. On each host, the first one first: install the folder for systemd, as docs/systemd.md describes, or run in it
+  2. Start the hosts, beginning with the first. Install each folder for systemd (see docs/systemd.md), or run this in it:
      carillon host${founder}
-  3. Move ${authority} to a safe place. Anyone who has its key can make certificates for hosts.
-  4. Here:
+  3. Move ${authority} to a safe place. Anyone who has its key can issue host certificates.
+  4. On this machine, check the cluster:
      export $(cat ${inShell(clientFile)})
      export CARILLON_TLS_CA=${inShell('ca.pem')}
      export CARILLON_TOKEN_FILE=${inShell(adminTokenFile)}
      carillon status
-  5. Give each application a user of its own, not this token:
+  5. Give each application its own user instead of the admin token:
      carillon user add NAME --role writer --grant BUCKET --out NAME.token
   6. Schedule backups, as docs/backup.md describes.
 `
@@ -233,20 +244,20 @@ function stepsAfterAdding({ hosts, from, waits }: Addition, replaces: string | u
   const names = hosts.map(({ name }) => name)
   const plan =
     waits && replaces === undefined
-      ? `\n     The settings make new hosts wait for a plan, so first: ${names.map(name => `carillon join ${name} && `).join('')}carillon commit`
+      ? `\n     With these settings, new hosts wait for a plan, so first run: ${names.map(name => `carillon join ${name} && `).join('')}carillon commit`
       : ''
   return `
-The settings and secrets are those of ${from}. Next:
+The settings and secrets were copied from ${from}. Next steps:
 
   1. ${copyStep(hosts)}
-  2. On each new host: install the folder for systemd, as docs/systemd.md describes, or run in it
+  2. Start each new host. Install its folder for systemd (see docs/systemd.md), or run this in it:
      carillon host
   3. Wait until carillon hosts shows ${listed(names)} as up${replaces === undefined ? '' : ` instead of ${replaces}. The replacement begins after a minute`}.${plan}
-  4. Update the servers of your applications and load balancers. ${join(hosts[0]!.folder, clientFile)} has the new list.
+  4. Update the server lists in your applications and load balancers. ${join(hosts[0]!.folder, clientFile)} has the new list.
 `
 }
 
 function copyStep(hosts: readonly HostFolder[]): string {
   const folders = hosts.map(({ folder, address }) => `\n     ${folder}  →  ${address}`).join('')
-  return `Copy each folder to its host, and delete its ${credentialFiles.tlsKey} here. Keep the rest, to add hosts later:${folders}`
+  return `Copy each folder to its host, then delete its ${credentialFiles.tlsKey} from this machine. Keep the other files for adding hosts later:${folders}`
 }

@@ -159,7 +159,7 @@ function change(
   { bucket, ...flags }: AdminFlags & BucketFlag
 ): Promise<void> {
   const key = textOfKey(Buffer.from(bytes))
-  if (key === undefined) throw new UsageError('a key with jobs is text: give it as carillon jobs shows it')
+  if (key === undefined) throw new UsageError('a key with jobs must be text: enter it as shown by carillon jobs')
   return withCluster(terminal, flags, async cluster => {
     const job = await askAdmin(cluster, `job-${verb}`, { bucket, key, name }, flags.timeout, 'id')
     const text = `the job ${name} of ${keyLine(bytes)} in ${job.bucket} ${done}\n`
@@ -195,7 +195,8 @@ async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, stat
     }
     await progress.end()
     await terminal.output.write(flags.json === true ? jsonLine(cluster, sums) : `${changedText(verb, sums)}\n`)
-    if (sums.forbidden > 0) throw new CommandFailure('your grants do not cover all jobs: ask for one to write the whole bucket')
+    if (sums.forbidden > 0)
+      throw new CommandFailure('your grants do not cover all jobs: ask for a grant to write the whole bucket')
   })
 }
 

@@ -7,8 +7,9 @@ import { CommandFailure, type Terminal } from '../terminal.ts'
 import { briefPlan, changeText, orderPlan, planTimeoutMs, printBrief, printPlan } from '../text/plan-text.ts'
 
 export const notes = `
-With one host and --now, --json prints {host, stands, waits_for}. stands is up, joining, leaving, drained (it owns no
-partitions), left, removing or removed. With --wait, the exit status is 1 if the host ends up staying in the cluster.
+With one host and --now, --json prints {host, stands, waits_for}. The member stands is the host’s state: up, joining, leaving,
+drained (it owns no partitions), left, removing or removed. With --wait, the exit status is 1 if the host ends up staying in the
+cluster.
 
 If you name several hosts, they are checked together and leave one after another in a single plan. --now commits that plan, and
 is refused if other changes are staged. --json then prints {plan}, or with --wait the same output as carillon commit --wait.
@@ -41,13 +42,17 @@ async function abortLeaves(terminal: Terminal, flags: Flags, cluster: Cluster, h
   const named = changes.filter(({ change, host }) => change === 'leave' && hosts.includes(host))
   const missing = hosts.filter(name => !named.some(({ host }) => host === name))
   if (missing.length > 0)
-    throw new CommandFailure(`no plan lets ${missing.join(', ')} leave: to cancel a leave without a plan, name only its host`)
+    throw new CommandFailure(
+      `no plan includes the departure of ${missing.join(', ')}: to cancel a departure that has no plan, name only that host`
+    )
   const open = changes.filter(({ stands }) => stands === 'waiting' || stands === 'moving')
   const others = open.filter(change => !named.includes(change))
   if (others.length > 0)
-    throw new CommandFailure(`the plan has further changes (${others.map(changeText).join(', ')}): carillon abort cancels all`)
+    throw new CommandFailure(
+      `the plan contains other changes (${others.map(changeText).join(', ')}): run carillon abort to cancel all of them`
+    )
   const plan = await orderPlan(cluster, 'abort', {}, flags.timeout)
   for (const { host } of named.filter(change => !open.includes(change)))
-    await terminal.errors.write(`warning: ${host} has already given up its place on the ring, and does not stay\n`)
+    await terminal.errors.write(`warning: ${host} has already given up its place on the ring, and will still leave\n`)
   return printBrief(terminal, flags, cluster, plan)
 }

@@ -42,7 +42,7 @@ function defineLevel(log: Command, terminal: Terminal): void {
   addAdminOptions(command).action((words: string[], flags: LevelFlags) => {
     const wanted = levelsOf(words)
     const { host, for: duration, timeout } = flags
-    if (words.length === 0 && duration !== undefined) throw new UsageError('--for changes nothing by itself: add PART=LEVEL')
+    if (words.length === 0 && duration !== undefined) throw new UsageError('--for has no effect by itself: add PART=LEVEL')
     const request = { ...(host === undefined ? {} : { host }), ...(duration === undefined ? {} : { for: duration }) }
     return withCluster(terminal, flags, async cluster => {
       const reply =
@@ -64,7 +64,7 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, string>> {
   for (const word of words) {
     const [part = '', level = '', ...more] = word.split('=')
     const shown = JSON.stringify(word.slice(0, 80))
-    if (!parts.includes(part)) throw new UsageError(`${shown} names no part of a host: expected one of ${parts.join(', ')}`)
+    if (!parts.includes(part)) throw new UsageError(`${shown} is not a part of a host: expected one of ${parts.join(', ')}`)
     if (!levels.includes(level) || more.length > 0)
       throw new UsageError(`${shown} has no level: write ${part}=LEVEL, with one of ${levels.join(', ')}`)
     if (wanted.has(part)) throw new UsageError(`${part} is given twice: keep one`)
@@ -142,9 +142,9 @@ export function define(command: Command, terminal: Terminal): void {
 async function printOnce(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<void> {
   const answer = await search(cluster, flags, {})
   const silent = answer.hosts.filter(({ reached }) => !reached).map(({ host }) => host)
-  if (flags.host !== undefined && silent.length > 0) throw new CommandFailure(`${flags.host} does not show its log`)
+  if (flags.host !== undefined && silent.length > 0) throw new CommandFailure(`${flags.host} did not return its log`)
   await print(terminal, flags, answer.lines)
-  if (answer.more) await note(terminal, `older lines were left out: raise --limit, or search for less`)
+  if (answer.more) await note(terminal, `older lines were left out: raise --limit, or narrow the search`)
   await noteSilent(terminal, silent)
 }
 

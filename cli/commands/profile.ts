@@ -61,7 +61,9 @@ export function define(command: Command, terminal: Terminal): void {
       }
       await terminal.output.write(await textOf(terminal, profile))
       if (written !== undefined)
-        await terminal.errors.write(`${written} bytes in ${flags.out}: open it in Chrome DevTools, Performance, Load profile\n`)
+        await terminal.errors.write(
+          `${written} bytes written to ${flags.out}: open it in Chrome DevTools with Performance > Load profile\n`
+        )
     })
   )
 }
@@ -70,7 +72,7 @@ async function takeProfile(terminal: Terminal, cluster: Cluster, flags: Flags): 
   const { host: named, thread, seconds, top, timeout } = flags
   const order = { thread, seconds, ...(named === undefined ? {} : { host: named }) }
   const { host, id } = await askAdmin(cluster, 'profile-begin', order, timeout, 'id')
-  await terminal.errors.write(`${printable(thread)} of ${host} for ${seconds} s …\n`)
+  await terminal.errors.write(`profiling ${printable(thread)} of ${host} for ${seconds} s …\n`)
   await pause(terminal.clock, seconds * 1_000)
   for (let poll = 0; poll < pollsMax; poll++) {
     const profile = await askAdmin(cluster, 'profile', { host, top }, timeout, 'state')
@@ -96,7 +98,7 @@ async function textOf({ output }: Terminal, { host, thread, table }: ProfileShow
       '',
       `busy ${busy_ms.toFixed(0)} ms: ${percent(busy_ms > 0 ? code : 0)} % JavaScript, ${percent(native_share)} % native code, ${percent(garbage_share)} % garbage collection`
     ),
-    `${functions.length} of ${functions_seen} functions, by their own time, in ms and in % of the busy time`
+    `${functions.length} of ${functions_seen} functions, sorted by self time, in ms and as % of the busy time`
   ]
   const figures = [
     functions.map(row => row.self_ms.toFixed(1)),
@@ -105,7 +107,7 @@ async function textOf({ output }: Terminal, { host, thread, table }: ProfileShow
     functions.map(row => percent(row.total_share))
   ].map(aligned)
   const rows = functions.map((row, at) => [...figures.map(column => column[at]!), `${row.function}  ${row.place}`.trimEnd()])
-  return `${lines.join('\n')}\n\n${await tableOf(output, ['self', '%', 'total', '%', 'function and place'], rows)}`
+  return `${lines.join('\n')}\n\n${await tableOf(output, ['self', '%', 'total', '%', 'function and location'], rows)}`
 }
 
 function percent(share: number): string {

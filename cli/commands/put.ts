@@ -57,9 +57,9 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
   addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     if (flags.create === true && flags.context !== undefined)
-      throw new UsageError('--create and --context exclude each other: give only one')
+      throw new UsageError('--create and --context cannot be used together: give only one')
     if (flags.create === true && flags.ifMatch !== undefined)
-      throw new UsageError('--create and --if-match exclude each other: give only one')
+      throw new UsageError('--create and --if-match cannot be used together: give only one')
     const value = await valueOf(terminal, argument, flags.file)
     const contentType = flags.contentType ?? guessedType(value)
     checkTtl(terminal, flags.bucket, flags.ttl)
@@ -80,7 +80,7 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
 
 async function valueOf(terminal: Terminal, argument: string | undefined, file: string | undefined): Promise<Uint8Array> {
   if (file !== undefined) {
-    if (argument !== undefined) throw new UsageError('VALUE and --file exclude each other: give only one')
+    if (argument !== undefined) throw new UsageError('VALUE and --file cannot be used together: give only one')
     const opened = await open(file)
     return bounded(opened.createReadStream({ highWaterMark: chunkBytes }), file)
   }

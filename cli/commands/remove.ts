@@ -11,7 +11,7 @@ to stop its hosts, and removes the datacenter once they are down. It waits for u
 datacenter accept writes again.
 
 --json prints {host, stands, waits_for}, as carillon leave --now does, or with --datacenter {datacenter, removed}. If writes may
-be lost, it adds a warning.`
+be lost, the output includes a warning.`
 
 /** Removes a host or a whole datacenter. For a host, the command returns at once, or with `--wait` when it is removed. */
 export function define(command: Command, terminal: Terminal): void {

@@ -26,8 +26,8 @@ not happen in time, a record cannot be repaired, or a host cannot be reached. If
 waits ${repairPatienceMs / 1_000} s for it to return.
 
 With several datacenters, --wait then compares this datacenter with the others. It skips this step with a warning if one of their
-hosts is down or a ring is changing. In --json, datacenters is complete, skipped, failed or open. The figures cover only the
-repair within this datacenter.
+hosts is down or a ring is changing. With --json, the member datacenters reports this step as complete, skipped, failed or open.
+The figures cover only the repair within this datacenter.
 
 --json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}. If
 comparisons are still running, the output also has comparison, as in carillon status.`
@@ -79,13 +79,13 @@ export function define(command: Command, terminal: Terminal): void {
         flags,
         cluster,
         { ...figures, interrupted: isInterrupted, ...(across && { datacenters: across.state }) },
-        `${figuresText(figures)}${awayText(figures)}${across?.state === 'complete' ? '; the datacenters are compared too' : ''}`
+        `${figuresText(figures)}${awayText(figures)}${across?.state === 'complete' ? '; the datacenters were also compared' : ''}`
       )
-      if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue')
-      if (work.failure !== undefined) throw new CommandFailure(`repair is incomplete, as ${work.failure}`)
+      if (isInterrupted) throw new CommandFailure('interrupted, but the repair continues on the hosts')
+      if (work.failure !== undefined) throw new CommandFailure(`repair is incomplete, because ${work.failure}`)
       if (!work.hasEnded || across?.state === 'open')
-        throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
-      if (across?.state === 'failed') throw new CommandFailure(`repair is incomplete, as ${uncomparedText(across)}`)
+        throw new CommandFailure(`not complete after ${flags.within} seconds, but the repair continues on the hosts`)
+      if (across?.state === 'failed') throw new CommandFailure(`repair is incomplete, because ${uncomparedText(across)}`)
       if (across?.state === 'skipped') await terminal.errors.write(`warning: ${uncomparedText(across)}\n`)
     })
   })

@@ -14,7 +14,7 @@ const timeoutMsDefault = 30_000
 const effect = 'Every feed and consumer group reports a gap, and then delivers all existing keys again.'
 
 export const notes = `
-${effect} A stopped consumer receives them when it resumes. The command fails unless all hosts of all datacenters confirm it.
+${effect} A stopped consumer receives them when it resumes. The command fails unless all hosts of all datacenters confirm the reset.
 It is safe to repeat.`
 
 export function define(command: Command, terminal: Terminal): void {

@@ -51,7 +51,7 @@ export function define(command: Command, terminal: Terminal): void {
         await terminal.output.write(`${flags.json === true ? jsonOf(trial) : lineOf(trial)}\n`)
       }
       const summary = `keys of bucket ${bucket} with concurrent values: ${keys}`
-      if (problems > 0) throw new CommandFailure(`${summary}; the function is not ready for ${problems}`)
+      if (problems > 0) throw new CommandFailure(`${summary}; the function has problems with ${problems} of them`)
       await terminal.errors.write(`${summary}${keys === 0 ? '' : '; the function merges all of them'}\n`)
     })
   })

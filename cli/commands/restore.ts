@@ -43,8 +43,8 @@ const refusalsShown = 100
 
 export const notes = `
 Standard error lists the keys that were not restored, and those that --mirror overwrites or deletes, up to 100 of each kind. The
-exit status is 1 if a record failed or is doubtful, a group is missing, the backup is damaged, --mirror was not confirmed, or the
-command was interrupted. A record is doubtful if the cluster lacks it and cannot tell whether it was deleted.
+exit status is 1 if a record failed or is doubtful, a consumer group could not be restored, the backup is damaged, --mirror was
+not confirmed, or the command was interrupted. A record is doubtful if the cluster lacks it and cannot tell whether it was deleted.
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, kept, minted, replaced, removed,
 failed, new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
@@ -90,7 +90,8 @@ export function define(command: Command, terminal: Terminal): void {
       const step = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
         interruptible(terminal, async signal => {
           const result = await work(signal)
-          if (signal.aborted) throw new CommandFailure('interrupted: run it again to continue, or end it with --close')
+          if (signal.aborted)
+            throw new CommandFailure('interrupted: run the command again to continue, or finish the restore with --close')
           return result
         })
       if (flags.verify) await step(signal => checkSound(terminal, directory, cut, signal))
@@ -108,7 +109,7 @@ function checkFlags(command: Command, path: string | undefined, flags: Flags): v
   if (path === undefined && flags.close !== true) throw new UsageError('DIR is missing: name the directory of the backup')
   if (path === undefined) refuseUnused(command, ['--cut'], 'without DIR')
   if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
-    throw new UsageError('--close restores nothing: remove --dry-run, --as-new and --keep-open')
+    throw new UsageError('--close does not restore anything: remove --dry-run, --as-new and --keep-open')
   const unusedByClose = ['--bucket', '--no-users', '--no-verify', '--in-flight', '--rate', '--mirror', '--keep-deleted']
   if (flags.close === true) refuseUnused(command, unusedByClose, 'with --close')
   if (flags.mirror === true) refuseUnused(command, ['--as-new', '--keep-deleted'], 'with --mirror')
@@ -156,7 +157,7 @@ async function closeOnly(terminal: Terminal, cut: Manifest | undefined, flags: F
     flags.json === true ? `${JSON.stringify({ closed: unreached.length === 0, unreached })}\n` : `${closedText(unreached)}\n`
   )
   if (unreached.length > 0)
-    throw new CommandFailure(`these hosts did not learn that the restore is over: ${unreached.join(', ')}`)
+    throw new CommandFailure(`these hosts could not be notified that the restore has finished: ${unreached.join(', ')}`)
 }
 
 async function checkSound(terminal: Terminal, directory: BackupDirectory, cut: Manifest, signal: AbortSignal): Promise<void> {
@@ -173,7 +174,7 @@ async function checkSound(terminal: Terminal, directory: BackupDirectory, cut: M
   }
   if (damages.length > 0)
     throw new CommandFailure(
-      'the backup is damaged, and nothing was restored: choose another backup (carillon backup list), or use --no-verify to restore what precedes the first damage'
+      'the backup is damaged, and nothing was restored: choose another backup (carillon backup list), or use --no-verify to restore the data up to the first damaged record'
     )
 }
 
@@ -187,11 +188,11 @@ async function restore(
 ): Promise<RestoreRun> {
   const isDry = flags.dryRun === true
   const onWait = (ms: number): void =>
-    warn(`a request got no answer: waiting ${Math.ceil(ms / 1_000)} s, until no host can carry it out`)
+    warn(`a request got no answer: waiting ${Math.ceil(ms / 1_000)} s, until it can no longer take effect`)
   const run = new RestoreRun(requests, directory, terminal.clock, { ...optionsOf(flags), onWait }, refusal => {
     const refusals = figures[refusal.outcome]
     if (refusals <= refusalsShown) progress.say(refusalText(refusal, flags.json === true, isDry))
-    else if (refusals === refusalsShown + 1) progress.say('… and more, which are only counted')
+    else if (refusals === refusalsShown + 1) progress.say('… further keys are counted but not listed')
   })
   const { figures } = run
   const { records, is_partial: isPartial, unread, away_datacenters: away } = shownOf(cut)
@@ -202,13 +203,16 @@ async function restore(
   if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
   const warn = (warning: string): void =>
     progress.say(flags.json === true ? JSON.stringify({ warning }) : `warning: ${printable(warning)}`)
-  for (const dc of away) warn(`backup ${cut.id} may lack writes of the datacenter ${dc}, whose hosts did not all answer`)
+  for (const dc of away)
+    warn(`backup ${cut.id} may be missing writes from datacenter ${dc}, because some of its hosts did not answer`)
   if (cut.users === undefined && cut.bucket === null && flags.users && flags.bucket === undefined && flags.json !== true)
     progress.say(`backup ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
   try {
     await run.run(cut, signal)
     for (const dc of run.unseenDatacenters)
-      warn(`the datacenter ${dc} is away or behind, so its latest writes outlive the mirror: mirror again once they have arrived`)
+      warn(
+        `datacenter ${dc} is unreachable or behind, so its latest writes will not be undone: run --mirror again once they have arrived`
+      )
     if (flags.bucket !== undefined && figures.records === 0 && !signal.aborted && flags.json !== true)
       progress.say(`warning: backup ${cut.id} has no records of the bucket ${flags.bucket}`)
   } finally {
@@ -222,11 +226,11 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether it or the backup is right about ${counted(figures.doubtful, 'key')}: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
+      `the cluster cannot tell whether its own state or the backup is correct for ${counted(figures.doubtful, 'key')}: run the command again with --as-new to restore all keys that have no value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
     )
   if (run.groupsFailure !== undefined)
     throw new CommandFailure(
-      `consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
+      `some consumer groups were not restored, and will start without reporting a gap unless you run the restore again: ${printable(run.groupsFailure)}`
     )
   return run
 }
@@ -253,7 +257,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   }
   const would = isDry ? 'would be ' : ''
   const outcomes = [
-    [fresh, `${would}brought back`],
+    [fresh, `${would}restored`],
     [rest.minted, `${would}written as new values`],
     [rest.replaced, `${would}overwritten`],
     [rest.merged, `${would}merged with existing versions`],
@@ -265,10 +269,10 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   if (flags.mirror === true) lines.push(`${counted(rest.removed, 'key')} ${would}deleted`)
   const deleted = rest.deleted + rest.obsolete
   if (deleted > 0)
-    lines.push(`${deleted} not brought back, because they were deleted since: --as-new writes such keys as new values`)
+    lines.push(`${deleted} not restored, because they were deleted after the backup: --as-new writes such keys as new values`)
   if (rest.doubtful > 0)
-    lines.push(`${rest.doubtful} not brought back, although the cluster may have lost them or have older values`)
-  if (rest.kept > 0) lines.push(`${rest.kept} left with other values than in the backup: --mirror overwrites such keys`)
+    lines.push(`${rest.doubtful} not restored, although the cluster may have lost them or may hold older values`)
+  if (rest.kept > 0) lines.push(`${rest.kept} left with values that differ from the backup: --mirror overwrites such keys`)
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
   if (bucketsSet > 0) lines.push(`properties of ${counted(bucketsSet, 'bucket')} ${would}restored`)
   if (bucketsKept > 0) lines.push(`properties of ${counted(bucketsKept, 'bucket')} ${would}left as they are`)
@@ -281,7 +285,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
 
 function stepLines({ bucket, action, present, wanted }: BucketStep, isMirror: boolean, would: string): string[] {
   const [before, after] = [present, wanted].map(properties => printable(JSON.stringify(properties)))
-  if (action === 'removed') return [`bucket ${bucket}: its properties were removed, so it does not get ${after}`]
+  if (action === 'removed') return [`bucket ${bucket}: its properties were removed after the backup, so ${after} is not restored`]
   if (!isMirror || action === 'keep') return []
   const emptied = action === 'recreate' ? `; any keys of the other type ${would}deleted first` : ''
   return [`bucket ${bucket}: ${before} ${would}changed to ${after}${emptied}`]
@@ -289,13 +293,13 @@ function stepLines({ bucket, action, present, wanted }: BucketStep, isMirror: bo
 
 function userLines({ restored, known, taken, unneeded }: UsersRestored, would: string): string[] {
   const lines: string[] = []
-  if (restored.length > 0) lines.push(`${counted(restored.length, 'user')} ${would}brought back`)
+  if (restored.length > 0) lines.push(`${counted(restored.length, 'user')} ${would}restored`)
   if (known.length > 0) lines.push(`${counted(known.length, 'user')} already present or changed since`)
   if (taken.length > 0)
-    lines.push(`not brought back, because other users of this cluster have or had the names: ${taken.join(', ')}`)
+    lines.push(`not restored, because these names belong or belonged to other users of this cluster: ${taken.join(', ')}`)
   if (unneeded.length > 0)
     lines.push(
-      `${counted(unneeded.length, 'user')} not brought back, because this cluster requires no credentials: set a token, and restore again`
+      `${counted(unneeded.length, 'user')} not restored, because this cluster requires no credentials: set a token, and restore again`
     )
   return lines
 }
@@ -303,12 +307,12 @@ function userLines({ restored, known, taken, unneeded }: UsersRestored, would: s
 function closedText(unreached: readonly string[]): string {
   return unreached.length === 0
     ? 'the restore is closed: tombstones can be purged again'
-    : `${unreached.join(', ')} did not learn that the restore is over, so tombstones are still kept: run carillon restore --close`
+    : `${unreached.join(', ')} could not be notified that the restore has finished, so tombstones are still kept: run carillon restore --close`
 }
 
 const reasons: Partial<Record<RestoreOutcome, string>> = {
-  deleted: 'it was deleted since',
-  obsolete: 'it was deleted since, and its tombstone was purged',
+  deleted: 'it was deleted after the backup',
+  obsolete: 'it was deleted after the backup, and its tombstone was purged',
   doubtful: 'its value, or a part of it, was either deleted or lost',
   replaced: 'it differs from the backup',
   removed: 'the backup has no value for it'

@@ -92,8 +92,8 @@ The exit status is 1 if an invariant was violated, or if a replay differs.
 orderings to check; it should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. With several runs, the output is
 {runs, events, operations, acknowledged, undecided, seconds, failures}, and --course adds the count under_load.
 
---consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
-parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call. With
+--consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, parked
+replaces gaps. With --slow-hosts, the line has excused, and failed, which counts the remaining failures by kind of call. With
 --outages, it has refused, which counts the writes refused for lack of disk space.
 
 --dense --json prints {runs, events, calls, branches, failures: [{seed, kind, trace_hash, violations}]}. branches counts how
@@ -265,7 +265,7 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     return replayRecording(terminal, { ...flags, replay })
   }
   if (flags.until !== undefined || flags.actor !== undefined)
-    throw new UsageError('--until and --actor are about a recording: name it with --replay')
+    throw new UsageError('--until and --actor apply only to a recording: specify one with --replay')
   if (flags.ringChanges !== undefined) {
     const { simulateRingChanges } = await import('../ring-simulation.ts')
     return simulateRingChanges(terminal, flags.ringChanges, flags)
@@ -276,7 +276,7 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   if (flags.with?.includes('healing') === true && (flags.course !== undefined || !flags.faults.includes('outage')))
     throw new UsageError(
-      '--with healing needs the fault outage, which a course leaves out: list it in --faults, without --course'
+      '--with healing requires the outage fault, which --course excludes: list it in --faults, and remove --course'
     )
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   const programs = programsOf(flags)
@@ -323,7 +323,7 @@ async function simulateMany(terminal: Terminal, flags: Flags, firstSeed: number)
     throw new UsageError('--trace, --scenario and --shrink work with a single run: give only --seed')
   const [from, to] = flags.seeds ?? [firstSeed, firstSeed + (flags.runs ?? 1) - 1]
   const total = to - from + 1
-  if (total > runsMax) throw new UsageError(`${total} runs are over the limit of ${runsMax}: reduce them`)
+  if (total > runsMax) throw new UsageError(`${total} runs exceed the limit of ${runsMax}: request fewer runs`)
   const sums = {
     runs: 0,
     events: 0,
@@ -364,7 +364,7 @@ async function simulateMany(terminal: Terminal, flags: Flags, firstSeed: number)
     await terminal.output.write(`${JSON.stringify({ ...sums, seconds, failures: failures.map(reportOf) })}\n`)
   } else {
     const { runs, events, acknowledged, undecided, under_load } = sums
-    const course = under_load === undefined ? '' : `${under_load} completed while clients worked, `
+    const course = under_load === undefined ? '' : `${under_load} completed under load, `
     const rate = Math.round(events / Math.max(seconds, 0.001))
     await terminal.output.write(
       `${runs} runs, ${events} events (${rate}/s), ${acknowledged} acknowledged writes, ${course}${failures.length} runs with violations\n`

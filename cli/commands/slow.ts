@@ -45,5 +45,5 @@ export function define(command: Command, terminal: Terminal): void {
 function unknownText(id: string, { hosts }: SlowShown): string {
   const silent = hosts.filter(({ reached }) => !reached).map(({ host }) => host)
   const others = silent.length === 0 ? '' : `, and ${silent.join(', ')} did not answer`
-  return `no host keeps a request ${JSON.stringify(id.slice(0, 64))}${others}: fast requests are not kept, and later ones displace it`
+  return `no host has a record of request ${JSON.stringify(id.slice(0, 64))}${others}: fast requests are not recorded, and old records are replaced by newer ones`
 }

@@ -36,11 +36,11 @@ export function define(command: Command, terminal: Terminal): void {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     const seconds = given ?? flags.ttl
     if (typeof seconds !== 'number' || seconds !== (flags.ttl ?? seconds))
-      throw new UsageError('give the seconds to live once, as a number such as 60 or 0.25')
+      throw new UsageError('give the time to live either as SECONDS or with --ttl, as a number such as 60 or 0.25')
     checkTtl(terminal, flags.bucket, seconds)
     await withCluster(terminal, flags, async cluster => {
       if (!(await cluster.touch(flags.bucket, key, seconds, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })))
-        throw new CommandFailure(`key ${keyLine(key)} is not found in bucket ${flags.bucket}`)
+        throw new CommandFailure(`key ${keyLine(key)} was not found in bucket ${flags.bucket}`)
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, { message: 'key touched', ...shownKey(key) }))
     })
   })

@@ -101,13 +101,17 @@ export function change(
     if (flags.json === true) await terminal.output.write(jsonLine(cluster, changed))
     else if (token !== undefined) await terminal.output.write(`${token}\n`)
     if (token !== undefined && terminal.output.closed?.aborted === true)
-      throw new CommandFailure(`the new token of ${user} is lost, since the output was closed: run carillon user rotate ${user}`)
+      throw new CommandFailure(
+        `the new token of ${user} is lost, because the output was closed: run carillon user rotate ${user}`
+      )
     if (flags.json === true) return
     const summary = request === 'user-remove' ? `${user} was removed` : `${user}: ${rightsText(changed)}`
     await terminal.errors.write(`${printable(summary)}\n`)
     for (const warning of warnings) await terminal.errors.write(`warning: ${printable(warning)}\n`)
     if (unconfirmed.length > 0)
-      await terminal.errors.write(`not confirmed by ${unconfirmed.join(', ')}: they learn of it when they are reached\n`)
+      await terminal.errors.write(
+        `not confirmed by ${unconfirmed.join(', ')}: they will apply the change when they are reachable again\n`
+      )
   })
 }
 

@@ -20,8 +20,8 @@ const withinSecondsDefault = 600
 
 export const notes = `
 It is safe to stop a host once all hosts are up and responding, no host is joining or leaving, all replicas have been compared
-since then, and all hints (writes held for another host) have been delivered. This takes about half a minute. The command changes
-nothing. With several datacenters, point --servers at hosts in the datacenter that you are restarting.
+since the last such change, and all hints (writes held for another host) have been delivered. This takes about half a minute. The
+command changes nothing. With several datacenters, point --servers at hosts in the datacenter that you are restarting.
 
 The exit status is 0 if it is safe to stop a host. It is 1 if the wait times out, or if the cluster cannot tolerate stopping any
 host. Standard error lists the buckets that cannot tolerate it, and any problems that stopping a host would not make worse, such
@@ -55,7 +55,7 @@ export function define(command: Command, terminal: Terminal): void {
     const safe = waitsFor.length === 0
     for (const warning of warnings) await errors.write(`${printable(warning)}\n`)
     if (flags.json === true) await output.write(`${JSON.stringify({ safe, waits_for: waitsFor })}\n`)
-    else if (safe) await output.write('the hosts have their copies, so it is safe to stop one host\n')
+    else if (safe) await output.write('all replicas are up to date, so it is safe to stop one host\n')
     if (!safe) throw new CommandFailure(`it is not ${isFinal === true ? '' : 'yet '}safe to stop a host: ${waitsFor.join('; ')}`)
   })
 }
@@ -138,7 +138,7 @@ function troublesOf({ health, hosts, plan }: ClusterShown, work: WorkShown): str
     if (!owners.has(host)) return []
     if (!reached) return [`${host} does not answer`]
     const missed = items.filter(({ kind, ready, subject }) => kind === 'handoff' && !ready && owners.has(subject))
-    return missed.length === 0 ? [] : [`${host} does not reach ${listed(missed.map(({ subject }) => subject))}`]
+    return missed.length === 0 ? [] : [`${host} cannot reach ${listed(missed.map(({ subject }) => subject))}`]
   })
 }
 
@@ -157,13 +157,13 @@ function verdictOf({ hosts, defaults, buckets }: CheckupShown, about: ClusterSho
     ...owners.flatMap(({ host, hints }) =>
       hints
         .filter(({ pending, oldest_ms: oldestMs }) => pending > 0 && (oldestMs === null || oldestMs > calmMs))
-        .map(({ target, pending }) => `${host} keeps ${counted(pending, 'write')} for ${target}`)
+        .map(({ target, pending }) => `${host} is holding ${counted(pending, 'write')} for ${target}`)
     ),
     ...buckets.filter(({ resizing }) => resizing !== undefined).map(({ bucket }) => `bucket ${bucket} is changing its n`)
   ]
   const warnings = buckets.flatMap(bucket => {
     const text = shortageOf(bucket)
-    return text === undefined ? [] : [`bucket ${bucket.bucket} cannot spare a host: ${text}`]
+    return text === undefined ? [] : [`bucket ${bucket.bucket} cannot tolerate stopping a host: ${text}`]
   })
   // These do not make a stop more dangerous, but an operator should know of them.
   const problems = about.health.reasons.filter(reason => rowOf(reason).severity === 'problem')

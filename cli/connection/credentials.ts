@@ -26,7 +26,7 @@ const fileBytesMax = 64 * 1024
  */
 export function tokenOf(flags: CredentialFlags, environment: ClientEnvironment): string {
   if (flags.token !== undefined && flags.tokenFile !== undefined)
-    throw new UsageError('--token and --token-file exclude each other: give only one.')
+    throw new UsageError('--token and --token-file cannot be used together: give only one.')
   if (flags.token !== undefined) return flags.token
   if (flags.tokenFile !== undefined) return tokenIn('--token-file', flags.tokenFile)
   if (environment.token !== '') return environment.token
@@ -40,7 +40,7 @@ export function tlsOf(flags: CredentialFlags, environment: ClientEnvironment): T
   const cert = pemIn('--tls-cert', flags.tlsCert, 'CARILLON_TLS_CERT', environment.tlsCert)
   const key = pemIn('--tls-key', flags.tlsKey, 'CARILLON_TLS_KEY', environment.tlsKey)
   if ((cert === undefined) !== (key === undefined))
-    throw new UsageError('--tls-cert and --tls-key go together: give both or neither.')
+    throw new UsageError('--tls-cert and --tls-key must be used together: give both or neither.')
   if (flags.tlsHandshakeFirst === true) return { ca, cert, key, handshakeFirst: true }
   return ca === undefined && cert === undefined ? undefined : { ca, cert, key }
 }
@@ -53,7 +53,8 @@ export function natsAccessOf(
   const given = (flags.creds ?? flags.nkey) === undefined ? environment : flags
   const nameOf = (kind: string): string => (given === flags ? `--${kind}` : `CARILLON_${kind.toUpperCase()}`)
   const [kind, other] = (['creds', 'nkey'] as const).filter(each => (given[each] ?? '') !== '')
-  if (other !== undefined) throw new UsageError(`${nameOf('creds')} and ${nameOf('nkey')} exclude each other: give only one.`)
+  if (other !== undefined)
+    throw new UsageError(`${nameOf('creds')} and ${nameOf('nkey')} cannot be used together: give only one.`)
   const inboxPrefix = flags.inboxPrefix ?? environment.inboxPrefix ?? ''
   const keyFile = kind && { kind, source: `${nameOf(kind)} names ${given[kind]}`, text: textIn(nameOf(kind), given[kind]!) }
   return { ...(keyFile && { keyFile }), ...(inboxPrefix === '' ? {} : { inboxPrefix }) }

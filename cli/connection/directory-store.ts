@@ -81,7 +81,7 @@ export async function openDirectory(path: string, terminal: Terminal, flags: Dir
 /** Even a read creates files, and the program could not open those of another user. */
 function checkOwner(data: string): void {
   const directory = statSync(data, { throwIfNoEntry: false })
-  if (directory?.isDirectory() === false) throw new CommandFailure(`${data} is a file: name the directory of a store`)
+  if (directory?.isDirectory() === false) throw new CommandFailure(`${data} is a file: specify the directory of a store`)
   const self = process.geteuid?.()
   if (directory === undefined || self === undefined) return
   // A mounted volume often belongs to root and is writable for others. Its files then show who runs the program.
@@ -97,12 +97,12 @@ function checkNew(data: string, mayCreate: boolean): void {
   const isThere = existsSync(data)
   if (!mayCreate)
     throw new CommandFailure(
-      `${data} ${isThere ? 'holds no store' : 'does not exist'}: name the directory that the program passes to openStore`
+      `${data} ${isThere ? 'holds no store' : 'does not exist'}: specify the directory that the program passes to openStore`
     )
   const names = isThere ? readdirSync(data) : []
   // Another process may be creating the store right now. It begins with `shared`, and then takes the lock.
   if (!names.includes('lock.held') && names.some(name => !['shared', 'lost+found'].includes(name) && !name.startsWith('.')))
-    throw new CommandFailure(`${data} holds other files, but no store: name a store, or a new or empty directory`)
+    throw new CommandFailure(`${data} holds other files, but no store: specify a store, or a new or empty directory`)
 }
 
 function checkAlone(data: string): void {
@@ -113,7 +113,7 @@ function checkAlone(data: string): void {
   const isAlone = members === undefined ? existsSync(join(data, nameFile)) : members.length === 1 && members[0]!.standing === 'up'
   if (!isAlone)
     throw new CommandFailure(
-      `${data} belongs to a host of a cluster, and holds only that host's copies: name the running cluster with --servers`
+      `${data} belongs to a host of a cluster, and holds only that host's replicas: connect to the running cluster with --servers`
     )
 }
 

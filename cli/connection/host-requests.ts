@@ -83,7 +83,7 @@ export class HostRequests {
       tried.clear()
       host = await this.#search.another(tried)
     }
-    if (host === undefined) throw errorOf(fault('unavailable', 'no host answers any more: try again'))
+    if (host === undefined) throw errorOf(fault('unavailable', 'all hosts have stopped answering: try again'))
     tried.add(host)
     return host
   }
@@ -98,7 +98,8 @@ export class HostRequests {
     const tried = new Set<HostContact>()
     for (;;) {
       const host = await this.#search.another(tried)
-      if (host === undefined) throw errorOf(fault('unavailable', `no host answers any more, and ${name} was not sent: try again`))
+      if (host === undefined)
+        throw errorOf(fault('unavailable', `all hosts have stopped answering, and ${name} was not sent: try again`))
       tried.add(host)
       if (performance.now() - host.heardMs > freshMs && !(await this.#isUp(host))) {
         this.#search.fellSilent(host)

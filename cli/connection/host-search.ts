@@ -78,7 +78,7 @@ async function contactOf(
 /** Repeats the request and still accepts replies to earlier ones: any of them may have gone to a thread that is down. */
 async function ringOf(connection: ClusterConnection, signal: AbortSignal): Promise<RingView> {
   return new Promise((resolve, reject) => {
-    let last: Error = new Error('its server answers, but its host does not')
+    let last: Error = new Error('its NATS server answers, but the Carillon host does not')
     let timer: NodeJS.Timeout | undefined
     const end = (): void => {
       clearTimeout(timer)
@@ -285,7 +285,7 @@ export class HostSearch {
     const servers = attempts.map(({ server }) => server).join(', ')
     const reasons = [...new Set(errors.map(({ message }) => message))].join('; ')
     if (errors.every(isSocketError)) return errorOf(fault('unavailable', `no server answers at ${servers}: ${reasons}`))
-    const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${reasons}; name more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
+    const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${reasons}; list more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
     return errorOf(fault('timeout', detail))
   }
 }

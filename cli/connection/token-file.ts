@@ -24,9 +24,9 @@ export class TokenFile {
     const path = await realpath(given).catch(() => given)
     const old = await stat(path).catch(() => undefined)
     if (/(?:^|\/)$/.test(given) || old?.isFile() === false)
-      throw new UsageError(`--out names "${given}", which is not a file: name one`)
+      throw new UsageError(`--out names "${given}", which is not a file: specify a file`)
     if (!mayReplace && old !== undefined && old.size > 0)
-      throw new UsageError(`--out names ${given}, which may hold another token: delete it, or name another file`)
+      throw new UsageError(`--out names ${given}, which may hold another token: delete it, or choose another file`)
     const temporary = `${path}.${randomUUID()}`
     let prepared: TokenFile | undefined
     try {
@@ -40,7 +40,7 @@ export class TokenFile {
     } catch (error) {
       await prepared?.close()
       throw new UsageError(
-        `--out names ${given}, which cannot be written (${(error as NodeJS.ErrnoException).code}): name another file`
+        `--out names ${given}, which cannot be written (${(error as NodeJS.ErrnoException).code}): choose another file`
       )
     }
   }

@@ -30,9 +30,9 @@ const headBytes = 20
 /** Maximum number of characters examined to detect the format. */
 const headCharactersMax = 256
 
-const onlyForEtcd = '--lease-ttl is only for exports of etcd'
+const onlyForEtcd = '--lease-ttl applies only to etcd exports'
 const readTwice =
-  'a backup of NATS is read twice, which works only for a file: name the directory that “nats stream backup” wrote'
+  'a NATS backup has to be read twice, so it cannot come from a pipe: specify the directory that “nats stream backup” wrote'
 
 /** Formats that are recognised only to tell the user what to do instead. */
 const otherDumps: readonly (readonly [head: RegExp, text: string])[] = [
@@ -42,7 +42,7 @@ const otherDumps: readonly (readonly [head: RegExp, text: string])[] = [
     'it lists the append-only files of Redis: make a dump with “redis-cli --rdb dump.rdb”, and import that'
   ],
   // A page of a bbolt file has its magic number after 16 bytes.
-  [/^[^]{16}\xed\xda\x0c\xed/, 'it is a snapshot of etcd: restore it, and import the output of “etcdctl get "" --prefix -w json”']
+  [/^[^]{16}\xed\xda\x0c\xed/, 'it is an etcd snapshot: restore it, and import the output of “etcdctl get "" --prefix -w json”']
 ]
 
 /**
@@ -110,5 +110,5 @@ function textOf(head: Uint8Array): string {
 
 function checkRedisOptions({ typed, database, withNumbers }: FormatOptions): void {
   if (Object.keys(typed).length > 0 || database !== undefined || withNumbers)
-    throw new UsageError('--to, --database and --numbers are only for dumps of Redis')
+    throw new UsageError('--to, --database and --numbers apply only to Redis dumps')
 }

@@ -78,7 +78,7 @@ async function forward(terminal: Terminal, names: readonly string[], flags: Forw
 async function serviceOf(address: ServiceAddress, flags: ForwardFlags): Promise<Service> {
   const { subject, toTokenFile, toCreds, toCa, handlerTimeout: timeoutMs } = flags
   if ([address.login, toTokenFile, toCreds].filter(each => each !== undefined).length > 1)
-    throw new UsageError('a user in --to, --to-token-file and --to-creds exclude each other: give only one')
+    throw new UsageError('a user in --to, --to-token-file and --to-creds cannot be used together: give only one')
   if (toCa !== undefined && !['https:', 'tls:'].includes(address.url.protocol))
     throw new UsageError('--to-ca has no effect without TLS: begin --to with https:// or tls://')
   const token = toTokenFile === undefined ? undefined : tokenIn('--to-token-file', toTokenFile)

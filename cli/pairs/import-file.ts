@@ -49,7 +49,8 @@ export async function importFileOf(terminal: Terminal, path: string): Promise<Im
 
 async function backupIn(folder: string): Promise<ImportFile> {
   const data = backupDataNames.map(name => join(folder, name)).find(path => existsSync(path))
-  if (data === undefined) throw new CommandFailure(`${folder} is a directory: name a file, or a backup of “nats stream backup”`)
+  if (data === undefined)
+    throw new CommandFailure(`${folder} is a directory: specify a file, or a directory written by “nats stream backup”`)
   const backupNotes = await readFile(join(folder, backupNotesName), 'utf8').catch(() => undefined)
   const found = await stat(data)
   // Backups are read twice.

@@ -50,7 +50,8 @@ export async function* keyPages(cluster: Cluster, pace: RatePace, options: Listi
     // The caller may stop before it reads the next page.
     next?.catch(() => {})
     yield page
-    if (isStuck) throw new CommandFailure('the listing is stuck, as the cluster returned the same cursor twice: start it again')
+    if (isStuck)
+      throw new CommandFailure('the listing is stuck, because the cluster returned the same cursor twice: start it again')
   }
 }
 

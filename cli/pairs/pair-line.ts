@@ -154,13 +154,13 @@ function keyOfMembers(members: JsonMembers): Uint8Array {
   const encoded = textOf(members, 'key_base64')
   const key = textOf(members, 'key')
   if (encoded === undefined) {
-    if (key === undefined) throw new BadLine('"key" is missing: a line is {"key": "…", "value": …}')
+    if (key === undefined) throw new BadLine('"key" is missing: each line must have the form {"key": "…", "value": …}')
     // A lone surrogate has no UTF-8 encoding, so two different keys would become one.
     if (/\p{Surrogate}/u.test(key))
       throw new BadLine('"key" contains half of a surrogate pair, which is not valid text: use "key_base64"')
     return Buffer.from(key, 'utf8')
   }
-  if (key !== undefined) throw new BadLine('"key" and "key_base64" exclude each other: give only one', key)
+  if (key !== undefined) throw new BadLine('"key" and "key_base64" cannot be used together: give only one', key)
   const bytes = bytesOfBase64(encoded)
   if (bytes === undefined) throw new BadLine('"key_base64" is not base64')
   return bytes
@@ -174,12 +174,12 @@ function valueOfMembers(members: JsonMembers, key: string | undefined): { value:
     throw new BadLine(`"content_type" has to be a media type of at most ${limits.contentTypeCharactersMax} characters`, key)
   }
   if (encoded === undefined) {
-    if (value === undefined) throw new BadLine('"value" is missing: a line is {"key": "…", "value": …}', key)
+    if (value === undefined) throw new BadLine('"value" is missing: each line must have the form {"key": "…", "value": …}', key)
     if (contentType !== undefined && contentType !== jsonType)
       throw new BadLine('"content_type" is only valid with "value_base64": a "value" is always JSON', key)
     return { value: Buffer.from(onOneLine(value), 'utf8'), contentType: jsonType }
   }
-  if (value !== undefined) throw new BadLine('"value" and "value_base64" exclude each other: give only one', key)
+  if (value !== undefined) throw new BadLine('"value" and "value_base64" cannot be used together: give only one', key)
   const bytes = bytesOfBase64(encoded)
   if (bytes === undefined) throw new BadLine('"value_base64" is not base64', key)
   return { value: bytes, contentType: contentType ?? bytesType }
@@ -206,7 +206,7 @@ function ttlOfMembers(members: JsonMembers, key: string | undefined): number | u
   if (seconds === -1) return 0
   if (!(seconds >= 0 && seconds <= limits.ttlSecondsMax))
     throw new BadLine(
-      `"ttl" is ${raw.slice(0, 64)}: expected the seconds left to live, up to ${limits.ttlSecondsMax}, or 0 for ever${unixTimeHint(seconds)}`,
+      `"ttl" is ${raw.slice(0, 64)}: expected the remaining time to live in seconds, up to ${limits.ttlSecondsMax}, or 0 for no expiry${unixTimeHint(seconds)}`,
       key
     )
   return Math.ceil(seconds)

@@ -27,7 +27,7 @@ export async function describePlan(cluster: Cluster, timeoutMs: number): Promise
 /** A line about healing, if there is anything to say. */
 export function healingLines({ output }: Terminal, label: string, healing: HealingShown | null | undefined): string[] {
   if (healing === null || healing === undefined) return []
-  const advice = healing.state === 'waiting' ? '; carillon postpone TIME gives it longer' : ''
+  const advice = healing.state === 'waiting' ? '; run carillon postpone TIME to wait longer' : ''
   return [labelled(output, label, printable(`${healingText(healing, durationText)}${advice}`))]
 }
 
@@ -87,7 +87,7 @@ export async function printBrief(
 
 function headline({ state, keeper, by, changes, throttle }: PlanBrief): string {
   const limit = throttle === 0 ? '' : `, ${bytesText(throttle)}/s at most per host`
-  return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; kept by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : by === 'healing' ? ', to heal the cluster' : ''}`
+  return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; managed by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : by === 'healing' ? ', to heal the cluster' : ''}`
 }
 
 export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: Cluster, plan: PlanShown | null): Promise<void> {
@@ -118,7 +118,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
   const lines = [
     painted(output, 'bold', labelled(output, '', headline(plan))),
     '',
-    await tableOf(output, ['CHANGE', 'STANDS', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
+    await tableOf(output, ['CHANGE', 'STATE', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
     await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'SHARE AFTER'], loads),
     ...(mates.length === 0 ? [] : [await tableOf(output, ['HOST', 'WHEN', 'SHARES DATA WITH'], mates)]),
     ...(disks.length === 0 ? [] : [await tableOf(output, ['HOST', 'DISK', 'USED', 'AT MOST', 'AFTER', 'MARK'], disks)]),
@@ -140,7 +140,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
         )
       : labelled(output, 'margin    ', marginText),
     ...(plan.warning === undefined ? [] : [painted(output, 'red', labelled(output, 'warning   ', plan.warning))]),
-    ...(lack === undefined ? [] : [painted(output, 'red', labelled(output, 'no room   ', lack))]),
+    ...(lack === undefined ? [] : [painted(output, 'red', labelled(output, 'no space  ', lack))]),
     ...plan.waits_for.map(text => labelled(output, 'waiting   ', text)),
     ...(plan.state === 'staged' ? ['', lack === undefined ? nextSteps.fitting : nextSteps.tooLarge] : [])
   ]
@@ -149,12 +149,12 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
 
 function aheadText({ steps_ahead: ahead = [] }: PlanShown): string {
   if (ahead.length === 0) return ''
-  return `, including what comes first: ${ahead.map(({ change, host }) => `${change} ${host}`).join(', ')}`
+  return `, including the changes that run first: ${ahead.map(({ change, host }) => `${change} ${host}`).join(', ')}`
 }
 
 const nextSteps = Object.freeze({
-  fitting: 'Run carillon commit to carry it out, or carillon abort to drop it.',
-  tooLarge: 'Make room and run carillon commit, or run carillon abort. carillon commit --ignore-room begins all the same.'
+  fitting: 'Run carillon commit to apply the plan, or carillon abort to discard it.',
+  tooLarge: 'Free disk space and run carillon commit, or run carillon abort. To start anyway, run carillon commit --ignore-room.'
 })
 
 function mateRows({ host, mates_before: before, mates_after: after }: PlanShown['loads'][number]): string[][] {
@@ -171,6 +171,6 @@ function mateRows({ host, mates_before: before, mates_after: after }: PlanShown[
 /** A change as text: `leave host-2`. */
 export function changeText({ change, host, replaces, is_dead, weight }: PlanBrief['changes'][number]): string {
   if (change === 'replace')
-    return `replace ${replaces} by ${host}${is_dead === true ? ` (${replaces} is down, and considered dead)` : ''}`
+    return `replace ${replaces} with ${host}${is_dead === true ? ` (${replaces} is down, and considered dead)` : ''}`
   return change === 'weight' ? `weight ${host} ${weight}` : `${change} ${host}`
 }

@@ -32,7 +32,7 @@ export function reportOf({ traceHash, healedMs, violations, course, ...figures }
 
 /** @param keys number of keys in the consistent bucket that could not be checked */
 export function undecidedText(keys: number): string {
-  return `${counted(keys, 'consistent key')} NOT CHECKED, because of too many possible orders`
+  return `${counted(keys, 'consistent key')} NOT CHECKED, because there are too many possible orderings`
 }
 
 /** Prints the outcome for people. @param showsTail add the messages about the first key that was violated */

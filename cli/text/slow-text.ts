@@ -42,8 +42,8 @@ export async function slowTable({ output, clock }: Terminal, { requests, hosts }
 function emptyText(hosts: SlowShown['hosts']): string {
   const times = [...new Set(hosts.flatMap(({ slow_request_ms: ms }) => ms ?? []))].sort((one, other) => one - other)
   if (times.length === 0) return 'No host reported its slow requests.'
-  if (times.at(-1) === 0) return 'The hosts keep no slow requests, because slowRequestMs is 0.'
-  return `No request has failed, or taken ${times.join(' or ')} ms.`
+  if (times.at(-1) === 0) return 'The hosts do not record slow requests, because slowRequestMs is 0.'
+  return `No request has failed or taken at least ${times.join(' or ')} ms.`
 }
 
 /** The steps of one request, with a bar for each. */

@@ -47,8 +47,8 @@ function diskReasons(host: string, figures: HostFigures): string[] {
 function figureReasons(host: string, figures: HostFigures, isDiskNamed: boolean): string[] {
   const reasons = isDiskNamed ? [] : diskReasons(host, figures)
   const { failed_per_second: failed, event_loop_delay_ms: delayMs } = figures
-  if ((failed ?? 0) > 0) reasons.push(`${rateText(failed)} requests a second fail at ${host}`)
-  if ((delayMs ?? 0) >= blockedMsMin) reasons.push(`a thread of ${host} stopped for up to ${delayMs! / 1_000} s`)
+  if ((failed ?? 0) > 0) reasons.push(`${rateText(failed)} requests per second are failing on ${host}`)
+  if ((delayMs ?? 0) >= blockedMsMin) reasons.push(`a thread of ${host} was blocked for up to ${delayMs! / 1_000} s`)
   return reasons
 }
 
@@ -90,7 +90,7 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
   ]
   const allClear =
     now.findings === undefined
-      ? 'The hosts are healthy; carillon doctor checks more.'
+      ? 'The hosts are healthy; carillon doctor runs more checks.'
       : painted(sink, 'green', 'Nothing needs attention.')
   return [
     painted(sink, 'bold', headline),

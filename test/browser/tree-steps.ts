@@ -69,7 +69,7 @@ export const treeSteps: Steps = {
       const { tree } = (await (await api('GET', 'actors?host=host-2')).json()) as { readonly tree: ActorDescription }
       process.kill(tree.children.find(({ name }) => name === 'nats-server')!.summary!['pid'] as number, 'SIGKILL')
       await visit(page, 'Actors')
-      await crashes.filter({ hasText: /nats-server.*ended by SIGKILL.*restarted by its host.*running now/ }).waitFor()
+      await crashes.filter({ hasText: /nats-server.*killed by SIGKILL.*restarted by its host.*running now/ }).waitFor()
     })
 
     await t.test('the system thread dies → the page says who restarted it, and who took over its handoff work', async () => {

@@ -102,7 +102,7 @@ t.test(
 t.test('carillon capacity: a slow disk, and more listed keys than an index holds → it names both', async t => {
   const terminal = new TestTerminal()
   await run(terminal, 'capacity', ...load, '--keys', '400M', '--host-iops', '3k', '--listed-share', '100%', '--host-cpu', '8')
-  t.match(terminal.out, /not have enough disk operations.*raise keyIndexBytes/s)
+  t.match(terminal.out, /not have enough disk operations.*raise\s+keyIndexBytes/s)
 })
 
 t.test('carillon capacity: memory decides, or values are large → it says what to change, and otherwise not', async t => {
@@ -148,7 +148,7 @@ t.test('capacity: a large load → it assumes plain NATS, and says what callers 
     const terminal = new TestTerminal()
     await run(terminal, 'capacity', ...load, ...large, '--caller', caller)
     const text = terminal.out.replaceAll(/\s+/g, ' ')
-    return [text.includes(`ask the owners need ${owner.hosts} hosts`), text.includes('serves HTTP')]
+    return [text.includes(`directly to the owners, you need ${owner.hosts} hosts`), text.includes('serves HTTP')]
   }
   t.strictSame(await adviceFor('nats'), [true, false])
   t.strictSame(await adviceFor('http'), [true, true])
@@ -175,7 +175,7 @@ t.test('quantities: a decimal point before a scale → exactly the number that i
 
 t.test('capacity: a figure that may lack its unit, or has no effect → a warning, also if no cluster is large enough', async t => {
   const warningsOf = async (words: string) => (await answerTo(...words.split(' '))).warnings
-  t.strictSame(await warningsOf('--network 10G'), ['--network 10G is read as bytes a second: write 10Gbit or 10GB.'])
+  t.strictSame(await warningsOf('--network 10G'), ['--network 10G is read as bytes per second: write 10Gbit or 10GB.'])
   t.strictSame(await warningsOf('--growth-per-year 5 --years 1'), ['--growth-per-year 5 is read as 500 %: write 5% or 500%.'])
   t.strictSame(await warningsOf('--growth-per-year 0.3'), ['--growth-per-year has no effect without --years.'])
   t.strictSame(await warningsOf('--network 10G --network 10Gbit --growth-per-year 200% --years 1'), [])
@@ -204,7 +204,7 @@ t.test('carillon capacity, one host is away → the time until the other disks a
     'number',
     'which may not fit'
   )
-  t.match(await shown('--failures 1'), /fits on the other disks for about \d\d hours\..* or healToTwo\./)
-  t.match(await shown('--host-disk 1TB'), /for about \d+ days\.(?!.*healing)/)
+  t.match(await shown('--failures 1'), /the other disks fill up in about \d\d hours\..* or healToTwo\./)
+  t.match(await shown('--host-disk 1TB'), /fill up in about \d+ days\.(?!.*healing)/)
   t.notMatch(await shown('--n 1 --r 1 --w 1 --failures 0'), /outage/)
 })

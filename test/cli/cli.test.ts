@@ -77,7 +77,7 @@ t.test(
     const bad = new TestTerminal(cluster)
     t.equal(await run(bad, 'resolvers', 'try', broken, '--json'), 1)
     fits(t, JSON.parse(bad.out), { key: 'cart', values: { length: 2 }, problem: /no idea/ })
-    t.match(bad.err, /concurrent values: 1; the function is not ready for 1/)
+    t.match(bad.err, /concurrent values: 1; the function has problems with 1/)
     t.equal(await run(new TestTerminal(cluster), 'resolvers', 'try', join(directory, 'missing.mjs')), 2)
     t.strictSame(await valuesOf(cluster, 'cart'), ['[2]', '[1]'])
   }
@@ -155,7 +155,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['gett', 'a'], /unknown command 'gett'[^]*Did you mean get\?/],
     [['get'], /missing required argument 'KEY'/],
     [['put', 'a', 'b', 'c'], /too many arguments/],
-    [['delete', 'a', 'b', '--context', 'c'], /--context belongs to a single key/],
+    [['delete', 'a', 'b', '--context', 'c'], /--context applies to a single key/],
     [['get', 'a', '--bukket', 'b'], /unknown option '--bukket'[^]*--bucket/],
     [['get', 'a', '-r', '0'], /whole number from 1 to 16/],
     [['get', 'a', '-r', '2x'], /whole number from 1 to 16/],
@@ -180,8 +180,8 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['bench', '--in-flight', '1,0'], /whole numbers from 1 to 16384/],
     [['bench', '--zipf', '4'], /a number from 0 to 3/],
     [['remove'], /host is missing[^]*--datacenter NAME/],
-    [['remove', 'host-1', '--datacenter', 'dc2'], /--datacenter takes no HOST/],
-    [['remove', '--datacenter', 'dc2', '--wait'], /--datacenter takes no HOST/],
+    [['remove', 'host-1', '--datacenter', 'dc2'], /--datacenter cannot be used with HOST/],
+    [['remove', '--datacenter', 'dc2', '--wait'], /--datacenter cannot be used with HOST/],
     [['dev', '--hosts', '17'], /whole number from 1 to 16/],
     [['dev', '--autoscale', '5..3'], /MIN\.\.MAX, each from 1 to 16, such as 3\.\.6/],
     [['dev', '--base-port', '65000'], /whole number from 1 to 64621/]
@@ -207,7 +207,7 @@ t.test('put, get, delete, get → the first get prints the same bytes, the secon
   const after = new TestTerminal(cluster)
   t.equal(await run(after, 'get', 'a', '--json'), 1)
   t.strictSame(JSON.parse(after.out), { message: 'not found', key: 'a', value: null })
-  t.match(after.err, /key a is not found in bucket default/)
+  t.match(after.err, /key a was not found in bucket default/)
   t.equal(await run(new TestTerminal(cluster), 'delete', 'never'), 0, 'deleting an absent key succeeds')
 })
 
@@ -584,7 +584,7 @@ t.test('carillon ring → names the placement, which is spread if a host of an e
 t.test('carillon explain → says what the purge of a tombstone waits for, and nothing if there is no tombstone', async t => {
   for (const [waits, line] of [
     ['the ring is changing', 'the tombstone is not purged yet: the ring is changing'],
-    ['', 'the tombstone is not purged yet: it waits its turn'],
+    ['', 'the tombstone is not purged yet: it is waiting for its turn'],
     [null, '']
   ] as const) {
     const explain = () => ({ partition: 1, preference: [], hints: [], agree: true, tombstone_waits: waits })

@@ -56,7 +56,7 @@ t.test(
     fits(t, tlsOf({ tlsCa: authority }, empty), { ca: pem })
     fits(t, tlsOf({}, { ...empty, tlsCa: authority }), { ca: pem })
     fits(t, tlsOf({ tlsCert: authority, tlsKey: authority }, empty), { cert: pem, key: pem })
-    t.throws(() => tlsOf({ tlsCert: authority }, empty), /go together/)
+    t.throws(() => tlsOf({ tlsCert: authority }, empty), /must be used together/)
     t.throws(() => tlsOf({}, { ...empty, tlsCa: one }), /CARILLON_TLS_CA names .*one, which is not a PEM file/)
 
     const terminal = new TestTerminal()
@@ -170,7 +170,7 @@ t.test(
       ['--zones r1', /1 zone for 2 hosts/],
       ['--zones r1,r/2', /Expected names/],
       ['--http-port 7420', /--http-port and --nats-port are both 7420/],
-      ['--ops-port 7521', /--ops-port 7521 is among the \d+ ports from --links-port on/],
+      ['--ops-port 7521', /--ops-port 7521 is within the range of \d+ ports that starts at --links-port/],
       ['--ops-port 7070', /--http-port and --ops-port are both 7070/],
       ['--route-port 0', /from 1 to 65535/]
     ] as const) {

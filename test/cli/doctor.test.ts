@@ -312,7 +312,7 @@ t.test('doctor: the environment names an authority for commands → no complaint
   process.env['CARILLON_TLS_CA'] = `${folder}/ca.pem`
   t.teardown(() => delete process.env['CARILLON_TLS_CA'])
   t.equal((await localFacts(undefined)).configuration, undefined)
-  t.match((await localFacts(`${folder}/host.yaml`)).configuration, /go together/)
+  t.match((await localFacts(`${folder}/host.yaml`)).configuration, /must be used together/)
 })
 
 t.test('doctor: hosts with outdated, current and unknown nats-servers → a warning names the outdated ones', async t => {

@@ -76,10 +76,10 @@ t.test('import from etcd: other output, a snapshot, a part of the keys → says 
   const snapshot = Buffer.alloc(4_096)
   snapshot.writeUInt32LE(0xed0cdaed, 16)
   const cases: readonly (readonly [string | Uint8Array[], RegExp])[] = [
-    [whole.slice(0, -200), /ends in the middle of a reply/],
+    [whole.slice(0, -200), /ends in the middle of an etcd response/],
     [`${whole}key\nvalue\n`, /it is not JSON from etcd: export with “etcdctl get/],
-    [[snapshot], /it is a snapshot of etcd: restore it/],
-    [`{${header},"kvs":[${pair('a', '1')}],"more":true,"count":3}`, /had more keys than it was asked for/]
+    [[snapshot], /it is an etcd snapshot: restore it/],
+    [`{${header},"kvs":[${pair('a', '1')}],"more":true,"count":3}`, /does not contain all keys/]
   ]
   for (const [text, expected] of cases) {
     const { status, err } = await imported(text)

@@ -102,7 +102,7 @@ t.test('import: an unsupported format → one sentence with the reason and what 
     [Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0, 0, 0, 0, 0]), /zstd: import the output of/],
     [Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]), /UTF-32: save it as UTF-8/],
     [gzipSync(gzipSync(lines.join('\n'))), /compressed twice/],
-    [gzipSync(lines.join('\n')).subarray(0, -12), /gzip data is cut short/],
+    [gzipSync(lines.join('\n')).subarray(0, -12), /gzip data is truncated/],
     [Buffer.concat([utf16(`${mark}{"key":"`), Buffer.from([0, 0xd8, 0x22, 0])]), /begins as UTF-16/],
     [Buffer.from(`[${lines[0]},\n{"key":"b","val`), /JSON array is not closed: the file is incomplete/]
   ]
@@ -151,7 +151,7 @@ t.test('import: lines with an unknown member → stored, with one warning for ea
   fits(t, await imported(chunksOf(`${lines[0]}\n${'{"key":"a","value":1,"TTL":60}\n'.repeat(3)}`)), {
     status: 0,
     out: '4 stored, 0 refused\n',
-    err: /^warning: the member "TTL" is not imported, first in line 2\n$/
+    err: /^warning: the member "TTL" is not imported \(first seen on line 2\)\n$/
   })
 })
 
@@ -177,7 +177,7 @@ t.test(
     t.strictSame(remaining, [60, 0, 0, 81, 500, 70])
     for (const ttl of ['"soon"', '-5', '-0.5', '-1.5', '1e12', 'true', '{}']) {
       const { err } = await imported(chunksOf(`{"key":"k","value":1,"ttl":${ttl}}`))
-      t.match(err, /refused: line 1: key k: "ttl" is [^:]*: expected the seconds/)
+      t.match(err, /refused: line 1: key k: "ttl" is [^:]*: expected the remaining time to live/)
     }
   }
 )
@@ -196,7 +196,7 @@ t.test('export: a pair that expires and one that does not → only the first has
 t.test('import: a directory → one sentence', async t => {
   const terminal = new TestTerminal(new TestCluster())
   t.equal(await run(terminal, 'import', t.testdir()), 1)
-  t.match(terminal.err, /^carillon: .* is a directory: name a file, or a backup of/)
+  t.match(terminal.err, /^carillon: .* is a directory: specify a file, or a directory written by/)
 })
 
 t.test('import --fail-if-empty: no pairs → exit 1; one pair → exit 0', async t => {

@@ -62,7 +62,7 @@ const notes = { state: { first_seq: 2 } }
 t.test('import from NATS: replaced, deleted, purged, erased and expired values → only what the bucket still has', async t => {
   const { cluster, status, out, err } = await imported(whole, notes)
   t.strictSame([status, out], [1, '2 stored, 1 refused\n'])
-  t.match(err, /refused: key large: the value is larger than any pair/)
+  t.match(err, /refused: key large: the value is larger than Carillon can store/)
   t.match(err, /1 key had expired/)
   t.strictSame(await keysOf(cluster), ['users/a', 'users/own ttl'])
   t.strictSame(await valuesOf(cluster, 'a', 'users'), ['{"new":true}'])
@@ -140,10 +140,10 @@ t.test('import from NATS: damaged, from standard input, a directory without a ba
     })()
   )
   t.equal(await run(piped, 'import', '-'), 1)
-  t.match(piped.err, /read twice, which works only for a file/)
+  t.match(piped.err, /read twice, so it cannot come from a pipe/)
   const other = new TestTerminal(new TestCluster())
   t.equal(await run(other, 'import', tmpdir()), 1)
-  t.match(other.err, /is a directory: name a file, or a backup/)
+  t.match(other.err, /is a directory: specify a file, or a directory written by/)
 })
 
 t.test('import from NATS: any bytes of the archive changed → ends by itself, with an error or with all keys', async () => {

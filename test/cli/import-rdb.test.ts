@@ -292,8 +292,8 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
     [rdbFile('REDIS0019', entry(60, 'new', string('x'))), /the key "new" has the unknown type 60, so no key after it was read/],
     [rdbFile('REDIS0019', Buffer.from([60, 0x3f])), /a key has the unknown type 60/],
     [rdbFile('VALKEY089', entry(25, 'new', string('x'))), /the key "new" has the unknown type 25/],
-    [rdbFile('REDIS0019', Buffer.from([0xf0])), /a part of the unknown type 240, so no key after it was read/],
-    [rdbFile('VALKEY080', Buffer.from([0xf3])), /while slots moved to this server/],
+    [rdbFile('REDIS0019', Buffer.from([0xf0])), /a section of unknown type 240, so no key after it was read/],
+    [rdbFile('VALKEY080', Buffer.from([0xf3])), /while slots were migrating to this server/],
     [Buffer.from('*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n'), /cannot be imported: it is a file of Redis commands/],
     [Buffer.from('file appendonly.aof.1.base.rdb seq 1 type b\n'), /lists the append-only files of Redis/]
   ]
@@ -303,8 +303,8 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
     fits(t, err, expected)
   }
   const wrong = await imported(Buffer.from('{"key":"a","value":1}\n'), '--database', '1')
-  fits(t, wrong, { status: 2, err: /only for dumps of Redis/ })
-  fits(t, await imported(wholeDump, '--lease-ttl', '9'), { status: 2, err: /only for exports of etcd/ })
+  fits(t, wrong, { status: 2, err: /only to Redis dumps/ })
+  fits(t, await imported(wholeDump, '--lease-ttl', '9'), { status: 2, err: /only to etcd exports/ })
 })
 
 t.test('import of a Redis dump: any bytes changed or cut off → ends by itself, with an error or with all keys', async () => {

@@ -276,6 +276,6 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
   await stream('ORDERS', 'orders.>', 1)
   fits(t, await imported(await backup('ORDERS')), {
     status: 1,
-    err: /a backup of the stream "ORDERS": only those of key-value buckets/
+    err: /a backup of the stream "ORDERS": only backups of key-value buckets/
   })
 })

@@ -120,7 +120,7 @@ t.test('init --add: an address or name in use, or unusable options → refused, 
     ['--add e.example --zones r1 --names ../e', /cannot be named/],
     ['--add e.example --zones r1 --names e,f', /2 names for 1 host/],
     ['--add e.example', /hosts in r1 \(2 hosts\) and r3 \(1 host\): give the zone/],
-    ['--add *.example --zones r1', /is a pattern/],
+    ['--add *.example --zones r1', /is a wildcard/],
     ['--add e.example:7620 --zones r1', /is not an address|port/],
     ['--add e.example --zones r1 --http-port 80', /--http-port has no effect with --add/],
     ['--add e.example --hosts f.example', /--hosts has no effect/],
@@ -131,7 +131,7 @@ t.test('init --add: an address or name in use, or unusable options → refused, 
     await refuses(words, why)
   const terminal = new TestTerminal()
   t.equal(await run(terminal, 'init', at('host-1'), '--add', 'e.example'), 1)
-  t.match(terminal.err, /is not a directory that carillon init has created/)
+  t.match(terminal.err, /was not created by carillon init/)
 })
 
 t.test('init --add: the cluster has changed since → its own list of hosts decides', needs, async t => {
@@ -162,7 +162,7 @@ t.test('init --add: folders and authority were moved away → the error says wha
   const settings = join(copy, 'carillon.yaml')
   writeFileSync(settings, readFileSync(settings, 'utf8').replaceAll(/(File|ca|cert|key): /g, '$1: /no/such/folder/'))
   const words = '--add a.other.example --zones r1'
-  await refuses(words, /contains no folder of a host.*scp -r/)
+  await refuses(words, /contains no host folder.*scp -r/)
   await refuses(`${words} --from ${copy}`, /ca\.pem is missing.*--authority/)
   await run(new TestTerminal(), 'certificates', join(top, 'other'), '--hosts', 'x.example')
   await refuses(`${words} --from ${copy} --authority ${join(top, 'other')}`, /does not trust the authority/)
@@ -229,14 +229,14 @@ t.test(
     const cluster = running(['a a.example r1 down', 'b b.example r2', 'c c.example r3'])
     await refuses('--add d.example --replaces b', /host b is running/, cluster)
     await refuses('--add d.example --replaces x', /no host named x, only b, c and a/, cluster)
-    await refuses('--add d.example --replaces a --zones r2', /needs the zone of a, which is r1/, cluster)
+    await refuses('--add d.example --replaces a --zones r2', /must be in the same zone as a, which is r1/, cluster)
     await refuses('--add b.example --replaces a', /address of host b/, cluster)
     await refuses('--add d.example,e.example --replaces a', /exactly one address/, cluster)
     rmSync(at('a'), { recursive: true })
     await refuses('--add a.example --replaces a', /zone of a is unknown/)
     const { hosts } = await add('--add a.example --replaces a', cluster)
     fits(t, hosts, [{ name: 'a-2', zone: 'r1', replaces: 'a', join: ['b.example:7620', 'c.example:7620'] }])
-    await refuses('--add d.example --replaces a', /a-2 is already the successor of a/, cluster)
+    await refuses('--add d.example --replaces a', /a-2 is already set up to replace a/, cluster)
     const next = await add(`--add d.example --zones r1 --from ${at('a-2')}`)
     fits(t, next.hosts, [{ replaces: '' }])
     const lone = await setUp(t, '--hosts a.example')

@@ -139,7 +139,7 @@ t.test('jobs forward: flags that do not fit → a usage error without the passwo
     [/has a path/, `${to('nats')}/mail`],
     [/no effect over HTTP/, url, '--subject', 'a'],
     [/without TLS/, url, '--to-ca', 'ca.pem'],
-    [/exclude each other/, to('http'), '--to-token-file', 'token'],
+    [/cannot be used together/, to('http'), '--to-token-file', 'token'],
     [/not the name of a job/, url, 'a b']
   ] as const) {
     const terminal = new TestTerminal()

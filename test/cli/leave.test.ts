@@ -44,7 +44,7 @@ t.test('leave: one of several hosts cannot leave → none is staged', async t =>
     ['h2 h9', /there is no host "h9"/],
     ['h2 h6', /h6 is down/],
     ['h2 h3 h4 h5', /only 2 hosts would remain/],
-    ['h2 h3 --now --abort', /no plan lets h2, h3 leave/]
+    ['h2 h3 --now --abort', /no plan includes the departure of h2, h3:/]
   ] as const) {
     fits(t, await leave(words), { status: 1, err })
     t.equal(await staged(), undefined, words)
@@ -59,8 +59,8 @@ t.test('leave: another operator has staged a change → it counts, and is neithe
   fits(t, await leave('h3 h4 h5'), { status: 1, err: /only 2 hosts/ })
   fits(t, await leave('h4 h5 --now'), { status: 1, err: /changes are already staged/ })
   t.same(await staged(), ['h6'])
-  fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; kept by h2/ })
-  fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /further changes \(leave h6\)/ })
+  fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; managed by h2/ })
+  fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /other changes \(leave h6\)/ })
   fits(t, await leave('h4 h5 h6 --now --abort'), { status: 0, out: 'no plan\n' })
 })
 

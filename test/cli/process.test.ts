@@ -77,7 +77,7 @@ t.test(
     fits(t, of('replicas'), { value: 3, source: 'default' })
     fits(t, await carillon(['config', 'check'], environment), {
       status: 0,
-      out: `the configuration of host from-file is valid\nchecked ${file}, with the variables and flags of this command\n`,
+      out: `the configuration of host from-file is valid\nchecked ${file}, together with this command’s environment variables and flags\n`,
       err: ''
     })
 
@@ -95,7 +95,10 @@ t.test(
 t.test('host: bound to all addresses without TLS → refused with the reason, exit 1', async t => {
   const { status, err } = await carillon(['host', '--bind', '0.0.0.0', '--data', join(folder, 'data')])
   t.equal(status, 1)
-  t.match(err, /^carillon: bind is "0\.0\.0\.0" \(--bind\): beyond loopback every port needs TLS and credentials/)
+  t.match(
+    err,
+    /^carillon: bind is "0\.0\.0\.0" \(--bind\): any address other than loopback requires TLS and credentials on every port/
+  )
   fits(t, await carillon(['host', '--http-prot', '1']), { status: 2, err: /Did you mean --http-port\?/ })
 })
 

@@ -81,7 +81,7 @@ t.test('connect: four frozen servers → the fifth is reached; without it → a 
   const startedMs = performance.now()
   const why = await connectCluster({ ...options, servers: silent }).catch((error: unknown) => error)
   t.ok(why instanceof StoreError && why.code === 'timeout')
-  t.match((why as Error).message, /name more hosts of the cluster, as in --servers/)
+  t.match((why as Error).message, /list more hosts of the cluster, as in --servers/)
   t.ok(performance.now() - startedMs < 10_000, 'less than the sum of all timeouts')
 })
 

@@ -89,11 +89,11 @@ t.test('slow ID: → its steps with a bar each; an id that no host keeps → exi
   t.match(terminal.out, /no answer/)
   const unknown = new TestTerminal(new SlowCluster([], false))
   t.equal(await run(unknown, 'slow', 'x'), 1)
-  t.match(unknown.err, /no host keeps a request "x", and hung did not answer/)
+  t.match(unknown.err, /no host has a record of request "x", and hung did not answer/)
 })
 
 t.test('slow: nothing was slow → one sentence', async t => {
   const terminal = new TestTerminal(new SlowCluster([]))
   t.equal(await run(terminal, 'slow'), 0)
-  t.equal(terminal.out, 'No request has failed, or taken 250 ms.\n')
+  t.equal(terminal.out, 'No request has failed or taken at least 250 ms.\n')
 })

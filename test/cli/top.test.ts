@@ -209,7 +209,7 @@ t.test(
 t.test('top: the cluster is healthy, but has a finding or does not tell → no all-clear', async t => {
   for (const [findings, line] of [
     [[{ code: 'certificate', hosts: ['a'], detail: 'the certificate expires' }], 'a: the certificate expires'],
-    [undefined, 'The hosts are healthy; carillon doctor checks more.']
+    [undefined, 'The hosts are healthy; carillon doctor runs more checks.']
   ] as const) {
     const cluster = new LoadedCluster(['a'])
     cluster.findings = findings

@@ -88,7 +88,7 @@ for (const [what, moments] of cases) {
     fits(t, await waited(moments), {
       status: 0,
       second: moments.length - 1,
-      out: 'the hosts have their copies, so it is safe to stop one host\n'
+      out: 'all replicas are up to date, so it is safe to stop one host\n'
     })
   })
 }
@@ -106,5 +106,8 @@ t.test('wait: a wrong token, or a cluster with n=2 → exit 1 without waiting on
   fits(t, await waited([{ refusal: 'unauthorized' }]), { status: 1, second: 0 })
   const two = await waited([after(4), after(5, { defaults: { n: 2, r: 0, w: 0 } })])
   fits(t, two, { status: 1, second: 1, err: /not safe to stop a host: requests need 2 of the 2 replicas/ })
-  fits(t, await waited([after(4), after(5, { bucket: { n: 3, r: 0, w: 3 } })]), { status: 0, err: /bucket cache cannot spare/ })
+  fits(t, await waited([after(4), after(5, { bucket: { n: 3, r: 0, w: 3 } })]), {
+    status: 0,
+    err: /bucket cache cannot tolerate stopping/
+  })
 })

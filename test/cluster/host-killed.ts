@@ -57,7 +57,7 @@ export async function killedHost(t: Test, cluster: DevCluster): Promise<void> {
       await until('writes continue after the kill', () => writes > before + keys)
       const value = await bucket.get('k1', { r: 2 })
       t.ok(value, 'a read at R=2 is answered')
-      await until('the host runs again, and all hosts are up', async () => {
+      await until('the host is running again, and all hosts are up', async () => {
         const { hosts } = await ask<{ hosts: { state: string; pid: number }[] }>(third!.httpPort, '/api/v1/cluster').catch(
           () => ({
             hosts: []

@@ -72,7 +72,7 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
     'first start → it prints the address of each host and a command to try; SIGINT → exit 0, and nothing is left behind',
     async t => {
       const cluster = dev()
-      await cluster.says(/Ctrl-C stops everything/)
+      await cluster.says(/Press Ctrl-C to stop the cluster/)
       for (const host of [first, second]) {
         t.ok(cluster.out.includes(`http://127.0.0.1:${host.httpPort}/`), 'its HTTP address')
         t.ok(cluster.out.includes(`nats://127.0.0.1:${host.natsPort}`), 'its NATS address')
@@ -96,7 +96,7 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
     'second start → the data is there; another cluster on its ports → refused in one sentence, and this one is unaffected',
     async t => {
       const cluster = dev()
-      await cluster.says(/Ctrl-C stops everything/)
+      await cluster.says(/Press Ctrl-C to stop the cluster/)
       t.same(await lost(), [])
       await store()
       const other = new CarillonProcess(t, ['dev', '--data', temporaryDirectory(t), '--base-port', String(basePort)])
@@ -117,7 +117,7 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
 
   await t.test('I2: third start, after SIGKILL of the whole tree → every acknowledged value is there', async t => {
     const cluster = dev()
-    await cluster.says(/Ctrl-C stops everything/)
+    await cluster.says(/Press Ctrl-C to stop the cluster/)
     t.equal(acknowledged.size, 400)
     t.same(await lost(), [])
     await store()
@@ -133,7 +133,7 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
     t.notMatch(interrupted.out, /Carillon runs/)
     t.equal(await leftBehind(data, ports), undefined)
     const cluster = dev()
-    await cluster.says(/Ctrl-C stops everything/)
+    await cluster.says(/Press Ctrl-C to stop the cluster/)
     t.equal(acknowledged.size, 600)
     t.same(await lost(), [])
     t.same(await cluster.signal('SIGTERM'), { status: 0, signal: null })
@@ -153,7 +153,7 @@ t.test('carillon host: how a single host ends, and what it refuses', async t => 
 
   await t.test('SIGTERM → exit 0, and nothing is left behind', async t => {
     const host = new CarillonProcess(t, words)
-    await host.says(/the host runs/)
+    await host.says(/the host is running/)
     t.equal((await ask(basePort + 1, 'PUT', '/api/v1/store/k', { value: 'kept' })).status, 201)
     t.same(await host.signal('SIGTERM'), { status: 0, signal: null })
     t.equal(await leftBehind(data, ports), undefined)
@@ -161,7 +161,7 @@ t.test('carillon host: how a single host ends, and what it refuses', async t => 
 
   await t.test('another host on its directory or on its ports → one sentence, exit 1; the first one keeps serving', async t => {
     const host = new CarillonProcess(t, words)
-    await host.says(/the host runs/)
+    await host.says(/the host is running/)
     const otherBase = await freeBasePort()
     const sameData = new CarillonProcess(t, ['host', '--name', 'alone', ...flags(data, otherBase)])
     t.same(await sameData.ended, { status: 1, signal: null })
@@ -208,7 +208,7 @@ t.test('CARILLON_DEV_TOKEN is set → no request is served without it', async t 
   await t.test('I25: without the token → 401 on every path but /healthz, and no NATS connection; with it → served', async t => {
     const token = 'a-token-for-this-test'
     const cluster = new CarillonProcess(t, words, { CARILLON_DEV_TOKEN: token })
-    await cluster.says(/Ctrl-C stops everything/)
+    await cluster.says(/Press Ctrl-C to stop the cluster/)
     t.notOk(cluster.out.includes(token))
     const authorization = `Bearer ${token}`
     for (const path of [

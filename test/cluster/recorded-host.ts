@@ -34,7 +34,7 @@ export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> 
       if (number % 3 === 0) await store.bucket('b').get(`key-${number % 50}`)
     }
     await store.close()
-    fits(t, await recording, { status: 0, out: /the\s+time\s+was\s+over\.\s+Replay\s+it\s+with/ })
+    fits(t, await recording, { status: 0, out: /the\s+time\s+limit\s+was\s+reached\.\s+Replay\s+it\s+with/ })
     t.equal(statSync(output).mode & 0o777, 0o600)
     const replay = new TestTerminal()
     t.equal(await run(replay, 'simulate', '--replay', output, '--json'), 0, replay.out)

@@ -123,7 +123,7 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
 
         const alone = new CarillonProcess(t, ['status', '--servers', second])
         t.equal((await alone.ended).status, 1)
-        t.match(alone.err, /name more hosts of the cluster, as in --servers nats:/)
+        t.match(alone.err, /list more hosts of the cluster, as in --servers nats:/)
       } finally {
         signal('SIGCONT')
       }

@@ -78,8 +78,8 @@ t.test(
     const folder = temporaryDirectory(t)
     writeFileSync(join(folder, 'file'), '')
     const cases: readonly (readonly [data: string, cause: RegExp])[] = [
-      [join(disk, 'data'), /is on a read-only file system: mount it for writing/],
-      [disk, /is on a read-only file system: mount it for writing/],
+      [join(disk, 'data'), /is on a read-only file system: mount it read-write/],
+      [disk, /is on a read-only file system: mount it read-write/],
       [join(folder, 'file', 'data'), /is not a directory: choose another one/],
       [join(folder, 'file'), /is not a directory: choose another one/]
     ]
@@ -142,7 +142,7 @@ t.test(
     t.same(await refused.ended, [1, null])
     t.match(
       refused.err,
-      /^carillon: host a cannot start: [\d.]+ GiB of address space are left to this process, but a host with one data thread needs [\d.]+ GiB: raise the limit \(ulimit -v\)\n$/
+      /^carillon: host a cannot start: [\d.]+ GiB of address space is available to this process, but a host with one data thread needs [\d.]+ GiB: raise the limit \(ulimit -v\)\n$/
     )
     const host = start(8_000_000)
     await until('it is ready', () => isReady(port), 40_000)
@@ -178,14 +178,14 @@ t.test('directories that are foreign, copied or put back → the first two stop 
 
   const [, alone] = await Promise.all([start(a.port, a.words), start(b.port, b.words)])
   await stop(alone)
-  await refused(b.words, /host b ended: its data belongs to one cluster .* start it without join/)
+  await refused(b.words, /host b stopped: its data belongs to one cluster .* start it without join/)
   await refused((await hostWords(copy('a', 'twin'))).words, /cannot start: a host named a is already running at 127/)
 
   rmSync(join(folder, 'b'), { recursive: true })
   await stop(await start(b.port, joining(b.words)))
   copy('b', 'snapshot')
   const original = await start(b.port, joining(b.words))
-  await refused((await hostWords(copy('b', 'twin'), 'b')).words, /host b ended: its data directory was copied from b/)
+  await refused((await hostWords(copy('b', 'twin'), 'b')).words, /host b stopped: its data directory was copied from b/)
   await put('before')
   await stop(original)
   t.notMatch(original.err, /old copy/)

@@ -34,7 +34,7 @@ export function recordedRun(options: Partial<ScenarioOptions>, bytesMax = Number
         }
       })
   })
-  const info = { host: 'h1', release: '0', began: new Date(0).toISOString(), seconds: 11, ended: 'the time was over' }
+  const info = { host: 'h1', release: '0', began: new Date(0).toISOString(), seconds: 11, ended: 'the time limit was reached' }
   const steps = threads.map(({ name, chunks }) => ({ name, steps: Buffer.concat(chunks) }))
   return { file: Buffer.concat(recordingParts(info, steps)), violations }
 }

@@ -193,7 +193,7 @@ t.test(
       const terminal = new TestTerminal()
       return { status: await run(terminal, 'simulate', '--replay', place, ...options), out: terminal.out, err: terminal.err }
     }
-    fits(t, await replay(file), { status: 0, out: /All actors decided as they did on the host/ })
+    fits(t, await replay(file), { status: 0, out: /All actors behaved as they did on the host/ })
     const one = await replay(file, '--actor', 'gossip-agent', '--until', '5', '--json')
     fits(t, JSON.parse(one.out), {
       host: 'h1',

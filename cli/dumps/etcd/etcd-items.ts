@@ -33,7 +33,7 @@ export async function* etcdItems(
   for await (const { kind, text } of etcdParts(chunks, lineBytesMax)) {
     if (kind === 'reply') {
       const reply = text === undefined ? undefined : membersIn(text)
-      if (reply === undefined) throw new UnreadableForm('it has JSON that is no reply of etcd')
+      if (reply === undefined) throw new UnreadableForm('it contains JSON that is not an etcd response')
       noteLease(leases, reply)
       isPartial ||= reply.get('more') === 'true'
       continue
@@ -42,7 +42,11 @@ export async function* etcdItems(
     const key = bytesIn(members, 'key')
     const value = bytesIn(members, 'value')
     if (members === undefined || key === undefined || value === undefined) {
-      yield { key: undefined, why: 'a pair of etcd is damaged, or larger than any pair here', code: 'unsupported' }
+      yield {
+        key: undefined,
+        why: 'an etcd key-value pair is damaged, or is larger than Carillon can store',
+        code: 'unsupported'
+      }
       continue
     }
     const lease = numberIn(members, 'lease')
@@ -53,7 +57,7 @@ export async function* etcdItems(
     else yield { pair: { bucket, key, value, contentType: guessedType(value), ttl } }
   }
   if (expired > 0) say(`${counted(expired, 'key')} had expired`)
-  if (isPartial) throw new DamagedDump('etcd had more keys than it was asked for: export without --limit')
+  if (isPartial) throw new DamagedDump('the etcd export does not contain all keys: export again without --limit')
 }
 
 function noteLease(leases: Map<string, number>, reply: JsonMembers): void {
@@ -65,7 +69,7 @@ function noteLease(leases: Map<string, number>, reply: JsonMembers): void {
 
 function leaseText(lease: string): string {
   const name = /^\d{1,20}$/.test(lease) ? BigInt(lease).toString(16) : lease.slice(0, 40)
-  return `it expires with the lease ${name}, whose time is not in the file: put the output of “etcdctl lease timetolive ${name} -w json” before the keys, or give --lease-ttl`
+  return `it expires with the lease ${name}, whose time to live is not in the file: put the output of “etcdctl lease timetolive ${name} -w json” before the keys, or give --lease-ttl`
 }
 
 function membersIn(text: string): JsonMembers | undefined {

@@ -20,7 +20,7 @@ export class SequenceSet {
     const number = Math.floor(sequence / bitsPerPage)
     let page = this.#pages.get(number)
     if (page === undefined) {
-      if (this.#pages.size === pagesMax) throw new DamagedDump('its deleted messages are too many to keep track of')
+      if (this.#pages.size === pagesMax) throw new DamagedDump('it has too many deleted messages to keep track of')
       page = new Uint8Array(bitsPerPage / 8)
       this.#pages.set(number, page)
     }
@@ -128,7 +128,7 @@ async function overviewOf(chunks: AsyncIterable<Uint8Array>, notes: string | und
 
 function itemOf(bucket: string, key: Buffer, value: Buffer | undefined, ttl: number | undefined): ImportItem {
   const refused = (why: string): ImportItem => ({ key: keyText(key), why, code: 'unsupported' })
-  if (value === undefined) return refused('the value is larger than any pair here: split it')
+  if (value === undefined) return refused('the value is larger than Carillon can store: split it')
   const wrong = keyFault(key.length)
   return wrong === undefined ? { pair: { bucket, key, value, contentType: guessedType(value), ttl } } : refused(wrong.detail)
 }
@@ -147,13 +147,13 @@ function keyOf({ subject }: { readonly subject: string }): Buffer | undefined {
 function settingsOf(text: string | undefined, notes: string | undefined): { name: string; ageMsMax: number } {
   const settings = text ?? membersIn(notes)['config']
   if (settings === undefined)
-    throw new UnreadableForm('the settings of its bucket are in backup.json: name the directory that has both files')
+    throw new UnreadableForm('the settings of its bucket are in backup.json: specify the directory that contains both files')
   const { name, max_age: age } = membersIn(settings)
   const stream = typeof name === 'string' ? name : ''
   const [, bucket] = /^KV_([A-Za-z0-9_-]+)$/.exec(stream) ?? []
   if (bucket === undefined)
     throw new UnreadableForm(
-      `it is a backup of the stream ${JSON.stringify(stream.slice(0, 80))}: only those of key-value buckets, KV_…, can be imported`
+      `it is a backup of the stream ${JSON.stringify(stream.slice(0, 80))}: only backups of key-value buckets (KV_…) can be imported`
     )
   return { name: bucket, ageMsMax: typeof age === 'number' ? age / 1_000_000 : 0 }
 }

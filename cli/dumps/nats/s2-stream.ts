@@ -35,12 +35,12 @@ export async function* unpackedS2(chunks: AsyncIterable<Uint8Array>): AsyncGener
       const length = header.readUIntLE(1, 3)
       if (kind > 1) {
         // A stream header, padding or an index. Kinds below 0x80 must not be skipped.
-        if (kind < 0x80) throw new DamagedDump(`its compressed data has a part of the unknown kind ${kind}: make a new backup`)
+        if (kind < 0x80) throw new DamagedDump(`its compressed data has a chunk of unknown type ${kind}: make a new backup`)
         await reader.skip(length)
         continue
       }
       const body = await reader.take(length)
-      if (length < checksumBytes) throw new DamagedDump('a compressed block is cut short: make a new backup')
+      if (length < checksumBytes) throw new DamagedDump('a compressed block is truncated: make a new backup')
       const data = body.subarray(checksumBytes)
       const block = kind === 1 ? data : unpackedBlock(data, blockBytesMax)
       if (maskedChecksum(block) !== body.readUInt32LE())

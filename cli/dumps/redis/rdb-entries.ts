@@ -56,7 +56,7 @@ const checksumBytes = 8
 const versionWithChecksum = 5
 /** Codes from here on are not types of values. */
 const firstMetadataCode = 0xf0
-const knownVersions = 'only dumps of Redis 5 to 8.8 and of Valkey up to 9.1 are known'
+const knownVersions = 'only dumps of Redis 5 to 8.8 and of Valkey up to 9.1 are supported'
 const noChecksum = '0'.repeat(16)
 
 /**
@@ -162,10 +162,10 @@ async function skipMetadata(reader: RdbReader, code: number, isValkey: boolean):
       return
     case 0xf3:
       if (!isValkey) return skipKeyExtras(reader)
-      throw new DamagedDump('it was made while slots moved to this server: make a new dump when they have moved')
+      throw new DamagedDump('it was made while slots were migrating to this server: make a new dump after the migration')
     default:
       throw new DamagedDump(
-        `it has a part of the unknown type ${code}, so no key after it was read (${knownVersions}): copy the keys to such a server, and make a dump there`
+        `it has a section of unknown type ${code}, so no key after it was read (${knownVersions}): copy the keys to a server of a supported version, and make a dump there`
       )
   }
 }

@@ -14,7 +14,7 @@ export async function moduleValue(reader: RdbReader): Promise<RedisValue> {
   if (name !== 'ReJSON-RL' || !jsonVersions.includes(version))
     return {
       kind: 'refused',
-      why: `it is a value of the Redis module type ${name}, version ${version}, which cannot be read here`
+      why: `it is a value of the Redis module type ${name}, version ${version}, which Carillon cannot read`
     }
   return isTooLarge || text === undefined ? tooLarge : { kind: 'json', bytes: text }
 }
@@ -39,7 +39,7 @@ export async function skipKeyExtras(reader: RdbReader): Promise<void> {
 
 /** Reads a module type id, which encodes the name at 6 bits per character and the version in the last 10 bits. */
 async function moduleOf(reader: RdbReader): Promise<{ name: string; version: number }> {
-  if ((await reader.bytes.byte()) !== 0x81) throw new DamagedDump('the number of a module is not valid: make a new dump')
+  if ((await reader.bytes.byte()) !== 0x81) throw new DamagedDump('a module ID is not valid: make a new dump')
   const id = (await reader.bytes.take(8)).readBigUInt64BE()
   const characters = Array.from({ length: nameLength }, (_, index) => {
     const shift = BigInt(10 + 6 * (nameLength - 1 - index))

@@ -185,6 +185,6 @@ async function skipArray(reader: RdbReader): Promise<void> {
 function valueOf(kind: ListKind, { parts: elements }: Collected): RedisValue {
   if (elements === undefined) return tooLarge
   if ((kind === 'hash' || kind === 'sorted set') && elements.length % 2 !== 0)
-    throw new DamagedDump(`a ${kind} has half of a pair: make a new dump`)
+    throw new DamagedDump(`a ${kind} has an odd number of elements: make a new dump`)
   return { kind, elements }
 }

@@ -65,7 +65,7 @@ export async function* redisItems(
 }
 
 function itemOf(key: Buffer | undefined, value: RedisValue, ttl: number | undefined, options: RedisOptions): ImportItem {
-  if (key === undefined) return { key: undefined, why: 'a key is longer than any pair', code: 'unsupported' }
+  if (key === undefined) return { key: undefined, why: 'a key is longer than Carillon can store', code: 'unsupported' }
   const refused = (why: string): ImportItem => ({ key: keyText(key), why, code: 'unsupported' })
   const wrong = keyFault(key.length)
   if (wrong !== undefined) return refused(wrong.detail)

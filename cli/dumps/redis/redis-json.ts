@@ -40,7 +40,9 @@ function objectOf(parts: readonly Buffer[], part: (bytes: Buffer) => string | nu
   for (let at = 0; at < parts.length; at += 2) {
     const name = textOf(parts[at]!)
     if (fields.has(name))
-      throw new NoJsonForm(`an entry has the field ${JSON.stringify(name.slice(0, 64))} twice, which a JSON object cannot`)
+      throw new NoJsonForm(
+        `an entry has the field ${JSON.stringify(name.slice(0, 64))} twice, which a JSON object does not allow`
+      )
     fields.set(name, part(parts[at + 1]!))
   }
   return Object.fromEntries(fields)
@@ -70,7 +72,7 @@ function shownScore(score: number): number | string {
 function textOf(bytes: Buffer): string {
   if (!isUtf8(bytes))
     throw new NoJsonForm(
-      'a part of it is not UTF-8 text, and JSON holds no other bytes: encode it in Redis, for example as base64'
+      'a part of it is not UTF-8 text, and JSON cannot hold binary data: encode it in Redis, for example as base64'
     )
   return textOfBytes(bytes)
 }

@@ -13,7 +13,7 @@ t.test('bench: invalid peers, options or files → an error before anything is s
     [['--peers', 'redis,redis'], 2, /each at most once/],
     [['--peers', ''], 2, /Expected/],
     [['--door', 'nats,grpc'], 2, /Expected client, nats, thread, http, each at most once/],
-    [['--door', 'http', '--reads-from', 'owners'], 2, /--reads-from has no effect without the door client/],
+    [['--door', 'http', '--reads-from', 'owners'], 2, /--reads-from has no effect unless --door includes client/],
     [['--rate', '5', '--also-rate', '9'], 2, /cannot be used with option '--rate/],
     [['--quick', '--seconds', '5'], 2, /cannot be used with option '--seconds/],
     [['--quick', '--warm-hosts', '8'], 2, /cannot be used with option '--quick/],

@@ -61,7 +61,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
   await t.test('logger: lines of the host and its threads → it receives them; one that throws does no harm', async t => {
     fits(
       t,
-      lines.find(({ text }) => text === 'the host runs'),
+      lines.find(({ text }) => text === 'the host is running'),
       { fields: { host: 'one', generation: 1 } }
     )
     t.ok(lines.every(({ fields }) => fields['host'] === 'one'))
@@ -81,7 +81,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
       [
         { ...other, data: join(data, 'x'), threads: 2, linksPort: free, natsPort: free + 1 },
         'port_taken',
-        /\(data thread 1, linksPort\) is also that of NATS, natsPort$/
+        /\(data thread 1, linksPort\) is also used for NATS, natsPort$/
       ],
       [{ ...other, data: join(data, 'x'), opsPort: port }, 'port_taken', /\(HTTP for operations, opsPort\) is taken/],
       [
@@ -92,7 +92,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
       [
         { ...other, data: join(data, 'x'), threads: 2, httpThreadsPort: free, httpPort: free + 1 },
         'port_taken',
-        /\(HTTP of data thread 1, httpThreadsPort\) is also that of HTTP, httpPort$/
+        /\(HTTP of data thread 1, httpThreadsPort\) is also used for HTTP, httpPort$/
       ],
       [{ ...other, data: join(file, 'x') }, 'data_unusable', /is not a directory: choose another one with data$/],
       [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere does not run as nats-server/],
@@ -104,7 +104,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
     for (const [options, code, message] of cases)
       await rejectsWith(t, startHost(options), { name: 'HostStartError', code, message })
     const log = {} as HostLogger
-    await rejectsWith(t, startHost({ ...other, log }), { name: 'ConfigurationError', message: /^log is not a logger: give/ })
+    await rejectsWith(t, startHost({ ...other, log }), { name: 'ConfigurationError', message: /^log is not a logger: pass/ })
   })
 
   await t.test('host.stop() → its stores are closed, and host.store() rejects', async t => {
@@ -112,6 +112,6 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
     await two.stop()
     t.equal(await two.ended, undefined)
     await rejectsWith(t, store.bucket('b').get('k'), { code: 'unavailable' })
-    await rejectsWith(t, two.store(), { code: 'unavailable', message: /host two has ended/ })
+    await rejectsWith(t, two.store(), { code: 'unavailable', message: /host two has stopped/ })
   })
 })

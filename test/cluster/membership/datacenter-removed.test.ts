@@ -80,7 +80,7 @@ t.test(
     t.teardown(() => void child.kill('SIGCONT'))
     child.kill('SIGSTOP')
     t.equal((await command.ended).status, 0, command.err)
-    t.match(command.out, /dc2 now decides its consistent keys/)
+    t.match(command.out, /dc2 has taken over its consistent buckets/)
     for (let at = 0; at < count; at++) t.equal((await after.bucket('seats').get(`${at}`))?.value, at)
   }
 )

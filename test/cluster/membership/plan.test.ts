@@ -66,7 +66,7 @@ t.test(
     t.equal((await shown()).plan, null)
 
     const { out: preview } = await run('replace', second!.name, 'host-5')
-    t.match(preview, /replace host-2 by host-5/)
+    t.match(preview, /replace host-2 with host-5/)
     t.match(preview, /host-2 +now +host-[^]*host-2 +after +no host[^]*host-5 +now +no host\nhost-5 +after +host-/)
     t.equal((await ask<{ plan: unknown }>(fourth!.httpPort, '/api/v1/plan')).plan !== null, true, 'every host shows it')
     const posted = await fetch(`http://127.0.0.1:${fourth!.httpPort}/api/v1/plan`, {

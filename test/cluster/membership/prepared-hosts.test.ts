@@ -57,7 +57,7 @@ t.test(
     // The founder is restarted while it is still alone, and so without the file that let it found the cluster.
     start('host-1')
     await until('the founding file is deleted', () => !existsSync(join(directory, 'host-1', foundingPath)), patientMs)
-    await logged('host-1', 'has founded a new cluster')
+    await logged('host-1', 'has created a new cluster')
     await endProcess(children.get('host-1'))
     for (const name of ['host-1', 'host-2', 'host-3']) start(name)
     await becomes('host-1 r1 up, host-2 r2 up, host-3 r3 up')
@@ -117,7 +117,7 @@ t.test(
     await becomes('host-2 r2 up, host-3 r3 up, host-4 r2 up, host-5 r1 up')
     await servesAll('127.0.0.2')
     t.same(
-      Object.keys(logs).filter(name => logs[name]!.includes('has founded a new cluster')),
+      Object.keys(logs).filter(name => logs[name]!.includes('has created a new cluster')),
       []
     )
   }

@@ -23,7 +23,7 @@ t.test('healing: a frozen host is replaced, and wakes up → its process joins a
     const deletes = () => Promise.allSettled(keys.slice(20).map(key => bucket.delete(key)))
     await until('the keys are deleted', async () => (await deletes()).every(({ status }) => status === 'fulfilled'), 60_000)
   })
-  await site.untilLogged(1, 'its old data is set aside')
+  await site.untilLogged(1, 'its old data has been set aside')
   await site.allUp()
   const found = await Promise.all(keys.map(key => bucket.get(key, { r: 3, timeoutMs })))
   t.same(

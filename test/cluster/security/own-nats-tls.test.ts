@@ -80,8 +80,8 @@ t.test(
     for (const [wrong, message] of [
       [{ busTlsCa: '' }, /failed the TLS handshake .* bus.tls.ca/],
       [{ busTlsCa: company.key }, /bus.tls.ca names .* no certificate/],
-      [{ busTlsKey: cluster.key }, /bus.tls.cert names .* not for the key/],
-      [{ busTlsKey: '' }, /go together/],
+      [{ busTlsKey: cluster.key }, /bus.tls.cert names .* does not match the key/],
+      [{ busTlsKey: '' }, /must be used together/],
       [{ busServers: [] }, /has no effect without/]
     ] as const)
       await rejectsWith(t, startHost({ ...own, ...bus, ...wrong }), { message })

@@ -251,7 +251,10 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
 
   await t.test('a host with a wrong password, or a client’s permissions → does not start', async t => {
     await t.rejects(startHost({ ...options, busUser: 'host', busPassword: 'another' }), /refuse the credentials: set busUser/)
-    await t.rejects(startHost({ ...options, busUser: 'shop', busPassword: 'secret-of-shop' }), /forbid .* to this user: allow/)
+    await t.rejects(
+      startHost({ ...options, busUser: 'shop', busPassword: 'secret-of-shop' }),
+      /deny this user access to .*: allow/
+    )
   })
 
   for (const token of ['', 'the-token-of-this-cluster']) {

@@ -30,7 +30,7 @@ t.test(
     )
     await until('the start has begun', () => existsSync(data), 30_000)
     host.child.kill('SIGHUP')
-    await host.says(/the host runs/)
+    await host.says(/the host is running/)
     const http = `https://127.0.0.1:${base + 1}`
     const shown = (): Promise<string[]> =>
       Promise.all([serialAt(http, false, first), serialAt(`127.0.0.1:${base + 351}`, true, first)])
@@ -56,7 +56,7 @@ t.test(
     const monitored = await fetch(`http://127.0.0.1:${base + 751}/varz`, { headers: { authorization: `Bearer ${token}` } })
     t.equal(monitored.status, 200, 'the monitor still works')
     host.child.kill('SIGTERM')
-    await host.says(/the host stops/)
+    await host.says(/the host is stopping/)
     t.same(await host.signal('SIGHUP'), { status: 0, signal: null })
     t.notOk((await readdir(join(data, 'nats'))).some(name => name.startsWith('tls')))
   }

@@ -82,7 +82,10 @@ t.test(
     const { run, plan, failedSets, failedDeletes, missing } = await fullCluster(t, 4, 0.9)
     await run('leave', 'host-4')
     await until('the hosts know the disks', async () => (await plan())?.disks?.filter(({ fits }) => !fits).length === 3, 30_000)
-    t.match((await run('plan')).text, /DISK USED AT MOST AFTER MARK host-1 .* no room the plan would fill host-1, host-2, host-3/)
+    t.match(
+      (await run('plan')).text,
+      /DISK USED AT MOST AFTER MARK host-1 .* no space the plan would fill host-1, host-2, host-3/
+    )
     for (const words of [['commit'], ['leave', 'host-4', '--now'], ['bucket', 'set', 'files', 'n=4']]) {
       const { status, text } = await run(...words)
       t.equal(status, 1)

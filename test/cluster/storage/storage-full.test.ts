@@ -83,7 +83,7 @@ t.test(
       t.equal(answer.problem.value, value)
     }
     const compaction = await fetch(`http://127.0.0.1:${first!.httpPort}/api/v1/compact`, { method: 'POST' })
-    const detail = /needs .* for a copy .* has only .* free: free .* of other files, or enlarge the disk$/
+    const detail = /needs .* for a copy .* has only .* free: free .* by deleting other files, or enlarge the disk$/
     fits(t, [compaction.status, await compaction.json()], [507, { detail }], 'deletes would not make room for a copy')
     for (const path of ballast) rmSync(path)
     await until('writes resume', async () => (await request(first!.httpPort, 'PUT', 'after', value)).status === 201, 30_000)

@@ -48,7 +48,7 @@ await t.test(
     {
       await using store = await openStore({ data })
       fits(t, await store.admin('compact', { packing: 'on' }), { state: 'running', packing: 'on' })
-      await rejectsWith(t, store.admin('compact', { packing: 'off' }), { code: 'bad_request', message: /wait for its end/ })
+      await rejectsWith(t, store.admin('compact', { packing: 'off' }), { code: 'bad_request', message: /wait for it to finish/ })
       await until('it is packed', async () => (await store.admin('compaction')).state === 'done', 60_000)
     }
     t.match(

@@ -243,6 +243,6 @@ function recording(draw: Draw): Buffer {
     writeValue(JSON.parse(hostileJson(draw)), writer, names)
     if (draw.chance(0.8)) writer.u8(entryTags.end)
   }
-  const info = { host: 'a', release: '0.1.0', began: '2026-01-01', seconds: 1, ended: 'the time was over' }
+  const info = { host: 'a', release: '0.1.0', began: '2026-01-01', seconds: 1, ended: 'the time limit was reached' }
   return Buffer.concat(recordingParts(info, [{ name: 'data-0', steps: Buffer.from(writer.view()) }]))
 }

@@ -92,7 +92,7 @@ t.test('datacenters are 500 ms apart → no host is suspected, and calls that ne
     await rig.during(bucket.set('other', 1))
     await rig.during(bucket.clear())
   }
-  fits(t, await rig.carillon('repair --wait'), { status: 0, out: /datacenters are compared/ })
+  fits(t, await rig.carillon('repair --wait'), { status: 0, out: /datacenters were also compared/ })
   const { pairs } = await rig.admin('h1', 'replication', {})
   t.same(
     pairs.map(({ keys, doubt }) => doubt ?? keys),
