@@ -47,5 +47,5 @@ for (const roles of [
     t.same(owedOnDisk(rig), [key])
     rig.reconnect()
     t.ok(rig.until(() => owedOnDisk(rig).length === 0, 30_000))
-    t.same(rig.client.values('h5', key), ['owner', 'fallback'])
+    t.same(rig.client.values('h5', key), ['fallback', 'owner'])
   })

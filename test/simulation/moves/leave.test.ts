@@ -56,7 +56,7 @@ t.test('leave: cancelled → the host is up again with its partitions; asked aga
 t.test('I19: an impossible leave or removal → refused with the reason; two of four hosts leave at once → one stays', async t => {
   const rig = new PlansRig(4, 4)
   t.match(rig.change('h1', { kind: 'remove', name: 'h2' }), /h2 is up: stop it first/)
-  t.match(rig.change('h1', { kind: 'remove', name: 'h9' }), /there is no host "h9": there are h1, h2, h3, h4/)
+  t.match(rig.change('h1', { kind: 'remove', name: 'h9' }), /there is no host "h9": the hosts are h1, h2, h3, h4/)
   // Neither host knows of the other's order.
   t.equal(rig.change('h2', { kind: 'leave' }), 'leaving')
   const second = rig.change('h3', { kind: 'leave' })
