@@ -92,7 +92,7 @@ export function forecastWords(disk: DiskUse): string {
   if (fullSeconds !== undefined) return `Full in ${durationText(fullSeconds * 1_000)}, ${paceWords(disk)}.${growerWords(disk)}`
   if (isForecast(disk)) return `Not filling up, ${paceWords(disk)}.`
   if (observedSeconds === undefined) return 'No forecast.'
-  return `No forecast yet: it needs 10 min of data, and has ${durationText(observedSeconds * 1_000)} so far.`
+  return `No forecast yet: needs 10 min of data, has ${durationText(observedSeconds * 1_000)}.`
 }
 
 /** A growth in bytes per second: `+1.2 MB per hour`. */
@@ -224,15 +224,15 @@ export function loadSentence(histories: readonly HostHistoryShown[]): string {
   const now = jointValue(histories)
   const [requests, failed] = [now(measures.requests.read), now(figure('failed_per_second')) ?? 0]
   if (requests === null) return 'The first figures arrive within ten seconds.'
-  const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} is serving` : `${histories.length} hosts are serving`
+  const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} is` : `${histories.length} hosts are`
   const refused = now(figure('refused_per_second')) ?? 0
   const errors = [
     ...(failed === 0 ? [] : [`${shortText(failed)} per second are failing`]),
     ...(refused === 0 ? [] : [`${shortText(refused)} per second are refused`])
   ]
   // Without requests, "none are failing" would read as good news even in an outage.
-  if (errors.length === 0 && requests === 0) return `${who} no requests.`
-  return `${who} ${shortText(requests)} requests per second, and ${listed(errors) || 'none are failing'}.`
+  if (errors.length === 0 && requests === 0) return `${who} not serving any requests.`
+  return `${who} serving ${shortText(requests)} requests per second, and ${listed(errors) || 'none are failing'}.`
 }
 
 /** The lines with the highest peaks, in their given order. */

@@ -120,7 +120,7 @@ function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: 
   const facts = {
     Version: version,
     ...(!useContext(IsEmbedded) && {
-      Place: `datacenter ${dc}, zone ${zone}`,
+      Location: `datacenter ${dc}, zone ${zone}`,
       Owns: `${counted(partitions, 'partition replica')}, with weight ${weight}`,
       HTTP: http,
       NATS: nats

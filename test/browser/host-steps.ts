@@ -39,7 +39,7 @@ export const hostSteps: Steps = {
         .getByRole('heading', { name: /^(?:No disk will be full|The disk .*|The fullest disk, on host-\d, is \d+ % full)/ })
         .waitFor()
       await disks
-        .getByRole('row', { name: /^host-3 .*% [\d.]+ .iB [\d.]+ .iB [\d.]+ .iB No forecast yet: it needs 10 min/ })
+        .getByRole('row', { name: /^host-3 .*% [\d.]+ .iB [\d.]+ .iB [\d.]+ .iB No forecast yet: needs 10 min/ })
         .waitFor()
       await disks.getByRole('button', { name: 'Host', exact: true }).dblclick()
       await disks.locator('[aria-sort=descending]').waitFor()

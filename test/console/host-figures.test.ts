@@ -118,7 +118,7 @@ t.test('forecast: a disk fills → whose files grow, for how long that was obser
   ])
   fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ level: 'bad', next: /add hosts/ }])
   fits(t, diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: /^Delete other files on that disk, or enlarge it/ }])
-  t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: .* has 2 min /)
+  t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: .* has 2 min\./)
   t.equal(
     forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!),
     'Not filling up, at the growth rate of the last 10 min.'
@@ -149,7 +149,7 @@ t.test(
     t.equal(loadSentence([failing]), 'a is serving 12 requests per second, and 1.5 per second are failing.')
     const refusing = { ...histories[0]!, figures: { ...histories[0]!.figures, refused_per_second: [12] } }
     t.equal(loadSentence([refusing]), 'a is serving 12 requests per second, and 12 per second are refused.')
-    t.equal(loadSentence([historyOf({ host: 'a', gets: [0] })]), 'a serves no requests.')
+    t.equal(loadSentence([historyOf({ host: 'a', gets: [0] })]), 'a is not serving any requests.')
   }
 )
 

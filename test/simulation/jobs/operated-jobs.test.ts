@@ -271,7 +271,7 @@ t.test('more than a page of parked jobs → status reports them, and one command
   t.notMatch(out, /grants/)
   t.match(
     (await rig.carillon('jobs', accessOf('o', 'operator', grants))).out,
-    /mail +orders +2 .*leave out 260 jobs.*261 jobs outside/s
+    /mail +orders +2 .*do not include 260 jobs.*261 jobs outside/s
   )
   t.notMatch((await rig.carillon('jobs --json', accessOf('r', 'reader', grants))).out, /unreadable|"parked":26/)
 
@@ -281,7 +281,7 @@ t.test('more than a page of parked jobs → status reports them, and one command
   fits(t, await rig.carillon('jobs retry --all --name ?'), { status: 1, err: /name of a job/ })
   fits(t, await rig.carillon('jobs retry --all --name other'), { status: 0, out: '0 jobs retried\n' })
   const operator = accessOf('o', 'operator', grants)
-  fits(t, await rig.carillon('jobs cancel --all --yes', operator), { status: 1, out: /^2 jobs cancelled; 260 jobs left/ })
+  fits(t, await rig.carillon('jobs cancel --all --yes', operator), { status: 1, out: /^2 jobs cancelled; 260 jobs skipped/ })
   fits(t, await rig.carillon('jobs retry --all --name mail', operator), { out: '0 jobs retried\n' })
   fits(t, await rig.carillon('jobs retry --all --name mail'), { status: 0, out: '260 jobs retried\n' })
   fits(t, (await rig.admin('h1', 'jobs', {})).buckets, [{ due: 261, parked: 0, failing: 0 }])
