@@ -213,7 +213,7 @@ t.test('another datacenter owes writes, and is then away → a backup has them a
   t.same((await rig.admin('h1', 'groups', {})).groups, [], 'the group stays where it is')
   rig.cluster.kill('h2', false)
   t.same(awayDuring(await rig.directory.manifest((await rig.backUp()).id)), ['dc2'])
-  t.match(rig.notes.join(), /datacenter dc2 do not answer/)
+  t.match(rig.notes.join(), /datacenter dc2 are not answering/)
   t.same((await rig.restore(cut, true)).unseenDatacenters, ['dc2'])
 })
 
