@@ -29,6 +29,19 @@ jobs:
     with:
       part: ${{ matrix.part }}
 
+  # Users cannot update a package whose version is pinned, so a release must have no known advisory.
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm audit --omit=dev --package-lock-only
+
   pinned-server:
     name: pinned nats-server, ${{ matrix.system }}
     runs-on: ${{ matrix.system }}
