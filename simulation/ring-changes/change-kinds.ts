@@ -71,16 +71,20 @@ const namedSuccessor = {
   }
 }
 
-/** h5 replaces h2 because an operator commits that. */
-const plannedSuccessor = {
+/** h5 replaces h2 because an operator commits that. The faults begin with the order, when h5 is already waiting as a spare. */
+const withPlannedSuccessor = (join: Pick<ChangeKind, 'owners' | 'absent' | 'beforeOutage' | 'prepare'>): ChangeKind => ({
+  ...join,
   ...{ leader: 'h5', struck: ['h1', 'h4', 'h5'] },
-  begin(cluster: RingCluster): void {
-    cluster.watch.lose(cluster.hosts.machine('h2').uid)
+  prepare(cluster) {
+    join.prepare?.(cluster)
     cluster.launch(true)
     cluster.until('h1 knows h5', () => cluster.watch.viewAt('h1')!.hosts.some(({ name }) => name === 'h5'))
+  },
+  begin(cluster) {
+    cluster.watch.lose(cluster.hosts.machine('h2').uid)
     planned({ kind: 'replace', host: 'h5', replaced: 'h2' })(cluster)
   }
-}
+})
 
 const olderHost = { older: 'h3', struck: ['h3'] }
 
@@ -102,9 +106,9 @@ export const changeKinds: Readonly<Record<string, ChangeKind>> = {
   'overtake-running': { ...runningJoin(host => host === 'h2'), ...namedSuccessor },
   'overtake-waiting-mixed': { ...waitingJoin, ...namedSuccessor, ...olderHost },
   'overtake-running-mixed': { ...runningJoin(() => true), ...namedSuccessor, ...olderHost },
-  'overtake-planned': { ...runningJoin(() => true), ...plannedSuccessor },
+  'overtake-planned': withPlannedSuccessor(runningJoin(() => true)),
   // The join keeps its turn, and ends without h2, unless the restart of h3 upgrades the last older host.
-  'overtake-planned-mixed': { ...waitingJoin, ...plannedSuccessor, ...olderHost, leader: 'h4', staysOff: true },
+  'overtake-planned-mixed': { ...withPlannedSuccessor(waitingJoin), ...olderHost, leader: 'h4', staysOff: true },
   remove: {
     ...{ owners: 4, absent: 'h2', leader: 'h4' },
     begin(cluster) {
