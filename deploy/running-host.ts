@@ -257,7 +257,8 @@ export class RunningHost implements Host {
     }
     progress.cancel()
     const { generation, wasClean } = this.#identity
-    this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host is running')
+    // Scripts wait for this line, so its text must not change.
+    this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
   }
 
   #watchFiles(table: HostTable): HostFiles {

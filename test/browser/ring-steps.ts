@@ -139,7 +139,7 @@ export const ringSteps: Steps = {
       'monitor-port': monitorPort + 1
     }
     const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-    await new CarillonProcess(t, ['host', ...words], { CARILLON_TOKEN: token }).says(/the host is running/)
+    await new CarillonProcess(t, ['host', ...words], { CARILLON_TOKEN: token }).says(/the host runs/)
 
     await t.test('a waiting host joins by a plan → the ring shows its moves while they run, and then its partitions', async t => {
       for (let key = 0; key < 100; key++) await api('PUT', `buckets/moved/keys/${key}`, randomBytes(6_000).toString('base64'))

@@ -153,7 +153,7 @@ t.test('carillon host: how a single host ends, and what it refuses', async t => 
 
   await t.test('SIGTERM → exit 0, and nothing is left behind', async t => {
     const host = new CarillonProcess(t, words)
-    await host.says(/the host is running/)
+    await host.says(/the host runs/)
     t.equal((await ask(basePort + 1, 'PUT', '/api/v1/store/k', { value: 'kept' })).status, 201)
     t.same(await host.signal('SIGTERM'), { status: 0, signal: null })
     t.equal(await leftBehind(data, ports), undefined)
@@ -161,7 +161,7 @@ t.test('carillon host: how a single host ends, and what it refuses', async t => 
 
   await t.test('another host on its directory or on its ports → one sentence, exit 1; the first one keeps serving', async t => {
     const host = new CarillonProcess(t, words)
-    await host.says(/the host is running/)
+    await host.says(/the host runs/)
     const otherBase = await freeBasePort()
     const sameData = new CarillonProcess(t, ['host', '--name', 'alone', ...flags(data, otherBase)])
     t.same(await sameData.ended, { status: 1, signal: null })

@@ -61,7 +61,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
   await t.test('logger: lines of the host and its threads → it receives them; one that throws does no harm', async t => {
     fits(
       t,
-      lines.find(({ text }) => text === 'the host is running'),
+      lines.find(({ text }) => text === 'the host runs'),
       { fields: { host: 'one', generation: 1 } }
     )
     t.ok(lines.every(({ fields }) => fields['host'] === 'one'))

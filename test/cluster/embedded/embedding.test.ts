@@ -60,7 +60,7 @@ t.test(
       return program
     }
     const first = start()
-    await until('the host is running', () => first.out.includes('the host is running'), 40_000)
+    await until('the host is running', () => first.out.includes('the host runs'), 40_000)
     const second = start()
     t.same(await second.ended, [1, null])
     fits(t, JSON.parse(second.out), { code: 'data_in_use', msg: /is in use by process \d+: stop that host first/ })

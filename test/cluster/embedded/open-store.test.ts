@@ -137,7 +137,7 @@ t.test(
     const route = `127.0.0.1:${http + 550}`
     const ports = ['--http-port', http, '--route-port', http + 550, '--nats-port', 0, '--monitor-port', 0].map(String)
     const first = new CarillonProcess(t, ['host', '--data', data, ...ports])
-    await first.says(/the host is running/)
+    await first.says(/the host runs/)
     const any = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, threads: 1, logLevel: 'error' } as const
     const hosts = await Promise.all(['b', 'c'].map(name => startHost({ ...any, name, data: join(folder, name), join: [route] })))
     try {

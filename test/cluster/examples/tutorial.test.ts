@@ -52,7 +52,7 @@ t.test('docs/tutorial.md: its files and commands, in order → each succeeds, an
     hosts.set(host, child)
     let log = ''
     child.stderr!.setEncoding('utf8').on('data', (text: string) => void (log += text))
-    await until(`host ${host} runs`, () => log.includes('the host is running') || !isRunning(child), stepMsMax)
+    await until(`host ${host} runs`, () => log.includes('the host runs') || !isRunning(child), stepMsMax)
     if (!isRunning(child)) throw new Error(`${line}: ${log}`)
   }
 

@@ -30,7 +30,7 @@ t.test(
     )
     await until('the start has begun', () => existsSync(data), 30_000)
     host.child.kill('SIGHUP')
-    await host.says(/the host is running/)
+    await host.says(/the host runs/)
     const http = `https://127.0.0.1:${base + 1}`
     const shown = (): Promise<string[]> =>
       Promise.all([serialAt(http, false, first), serialAt(`127.0.0.1:${base + 351}`, true, first)])

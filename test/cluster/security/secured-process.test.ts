@@ -49,7 +49,7 @@ t.test(
 
     // One secret is given as a flag, to check that it is hidden there, too.
     const host = new CarillonProcess(t, ['host', ...flags, '--cluster-secret', clusterSecret], environment)
-    await host.says(/the host is running/)
+    await host.says(/the host runs/)
     const http = `https://${address}:${base + 1}`
     await until('it is ready', async () => (await askTls(`${http}/healthz?ready`, { ca })).status === 200, 40_000)
 

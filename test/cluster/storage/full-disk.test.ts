@@ -127,7 +127,7 @@ t.test(
     const { nats, words } = await hostWords(join(disk, 'data'))
     const start = async () => {
       const host = new CarillonProcess(t, words)
-      await host.says(/the host is running/)
+      await host.says(/the host runs/)
       const store = await connect({ servers: nats, timeoutMs })
       t.teardown(() => store.close())
       return { host, store }
