@@ -79,7 +79,7 @@ export async function commandDocument(): Promise<string> {
     '## Embedded stores',
     embeddedText(),
     optionTable(addDirectoryOptions(new Command())),
-    '## Silent hosts',
+    '## Unresponsive hosts',
     silentHosts,
     '## Reading',
     quorumText(program, '--pr', 'An explicit number of replicas overrides `--consistency`. The defaults come from the bucket.'),

@@ -53,7 +53,7 @@ export const bucketSchema = {
     default: 3,
     setting: 'replicas',
     about: 'Number of replicas of each key',
-    more: 'While [a change of n](growing.md#change-the-n-of-a-bucket) is in progress, replies include the member `resizing`.'
+    more: 'While [a change of n](growing.md#change-a-buckets-replication-factor) is in progress, replies include the member `resizing`.'
   },
   r: { type: quorum, default: 0, setting: 'readQuorum', about: 'Number of replicas that must respond to a read' },
   w: { type: quorum, default: 0, setting: 'writeQuorum', about: 'Number of replicas that must acknowledge a write' },

@@ -16,11 +16,11 @@ export interface KeptSettings {
 
 /** How an operator gets what the setting was meant to do. */
 const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | number) => Way>> = {
-  zone: () => way('or let the host leave and join again, as in docs/zones.md#give-a-cluster-zones'),
+  zone: () => way('or let the host leave and join again, as in docs/zones.md#add-zones-to-an-existing-cluster'),
   weight: (host, weight) => way('or change the weight in the ring', `carillon weight ${host} ${weight}`, 'carillon commit'),
   partitions: () => way('or restore a backup into a new cluster'),
   placement: () => way('or restore a backup into a new cluster'),
-  replicas: () => way('or change the n of each bucket, as in docs/growing.md#change-the-n-of-a-bucket')
+  replicas: () => way('or change the n of each bucket, as in docs/growing.md#change-a-buckets-replication-factor')
 }
 
 const keptSettingNames = Object.freeze(Object.keys(ways) as (keyof KeptSettings)[])

@@ -4,7 +4,7 @@ const slownessMax = 60
 /**
  * Time limits for starting, reloading and stopping: the longest usual time, multiplied by `slownessMax`. They only end a wait for
  * something that hangs, since a refusal or an exit is reported at once. Do not use them where a timeout leads to a fail-over.
- * docs/failure-modes.md#times lists those that operators notice.
+ * docs/failure-modes.md#timeouts-and-intervals lists those that operators notice.
  */
 export const patience = Object.freeze({
   /** A TLS handshake or a login. Higher: a peer without credentials holds its connection for longer. */

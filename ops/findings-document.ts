@@ -22,15 +22,15 @@ const meanings: Readonly<Record<Code, string>> = {
   network_slow: 'network round trips to a host are slow',
   host_unready: 'a host’s own test requests fail',
   actor_crashing: 'an actor keeps crashing',
-  move_lacks_room: 'a host has [too little disk space](growing.md#room-on-the-disks) for the data that is moving to it',
+  move_lacks_room: 'a host has [too little disk space](growing.md#disk-space-for-rebalancing) for the data that is moving to it',
   join_lacks_room: 'a new host cannot join, because the data would not fit on a disk',
   host_misplaced:
-    'a new host’s [zone](zones.md#a-forgotten-zone) or [dc](datacenters.md#a-wrong-or-forgotten-dc) looks like a mistake',
+    'a new host’s [zone](zones.md#a-wrong-or-missing-zone) or [dc](datacenters.md#a-wrong-or-missing-dc-setting) looks like a mistake',
   datacenter_behind: 'a datacenter is missing writes that are over 30 s old',
   clock_apart: 'a host’s wall clock is off by more than 500 ms',
   host_moving: 'a host is joining or leaving',
   host_replacing: 'a successor [is replacing](recovery.md#replace-a-host) a dead host, or is waiting to do so',
-  successor_refused: 'a successor [will not replace](recovery.md#if-the-successor-does-not-begin) the host that it names',
+  successor_refused: 'a successor [will not replace](recovery.md#if-the-replacement-does-not-start) the host that it names',
   join_blocked: 'a host cannot join while another is down',
   no_cluster: 'the doctor cannot reach the cluster, or is refused',
   not_checked: 'hosts, jobs or groups could not be checked',
@@ -43,8 +43,8 @@ const meanings: Readonly<Record<Code, string>> = {
   zone_quorum: 'partitions will lose their quorum if one [zone](zones.md) fails',
   zones_uneven:
     'the hosts of one [zone](zones.md#deploy-in-three-zones) hold at least 20 % more data than those of another zone, relative to their weight',
-  zone_missing: 'an owner seems to [be missing its zone setting](zones.md#a-forgotten-zone)',
-  unreachable: 'hosts that are up [cannot reach each other](troubleshooting.md#who-reaches-whom)',
+  zone_missing: 'an owner seems to [be missing its zone setting](zones.md#a-wrong-or-missing-zone)',
+  unreachable: 'hosts that are up [cannot reach each other](troubleshooting.md#connectivity-between-hosts)',
   links_blocked: 'hosts cannot connect to each other’s [ports](deployment.md#ports) for direct links',
   wire_version: 'the hosts’ releases have no protocol version in common',
   releases: 'the hosts run different releases, as during an [upgrade](upgrade.md)',
@@ -80,7 +80,7 @@ const meanings: Readonly<Record<Code, string>> = {
   parts_lost:
     '[parts of the table](storage.md#a-lost-part) could not be used, and their keys are lost unless another host has them',
   log_damaged:
-    'the commit log [was damaged](recovery.md#go-on-after-a-damaged-log), and the writes there are lost unless another host has them',
+    'the commit log [was damaged](recovery.md#recover-from-a-damaged-log), and the writes there are lost unless another host has them',
   log_repaired: 'the commit log was damaged, but no writes were lost',
   files_moved: 'a host refuses writes, because its files were [moved or deleted](damage.md) while in use',
   table_stalled: 'a host cannot write its table',

@@ -124,5 +124,5 @@ export interface GossipSettings {
   readonly backMs: number
 }
 
-/** Default settings. docs/failure-modes.md#times has the times that follow from them. */
+/** Default settings. docs/failure-modes.md#timeouts-and-intervals has the times that follow from them. */
 export const gossipDefaults: GossipSettings = Object.freeze({ periodMs: 500, probeTimeoutMs: 200, backMs: 600_000 })

@@ -99,7 +99,7 @@ async function openNats({ nats }: Door, { kvBuckets }: Site): Promise<Connection
   return { get: key => bucketOf(key).get(key), set: (key, value) => bucketOf(key).put(key, value), close }
 }
 
-/** Follows docs/nats.md, Ask an owner of each key. */
+/** Follows docs/nats.md#send-requests-directly-to-a-keys-owner. */
 async function openAtOwners({ nats }: Door): Promise<Connection> {
   const owners = await firstOwners(nats)
   const requesters = new Map<string, NatsRequester>()

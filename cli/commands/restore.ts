@@ -226,7 +226,7 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether its own state or the backup is correct for ${counted(figures.doubtful, 'key')}: run the command again with --as-new to restore all keys that have no value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
+      `the cluster cannot tell whether its own state or the backup is correct for ${counted(figures.doubtful, 'key')}: run the command again with --as-new to restore all keys that have no value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#resolve-doubtful-keys-in-a-restore`
     )
   if (run.groupsFailure !== undefined)
     throw new CommandFailure(

@@ -103,7 +103,7 @@ ${stringify({ name: 'a', data: '/var/lib/carillon', http: { port: 7070 }, nats: 
 Port 0 means any free port. \`npm start\` gives host n the ports 7070 + n, 7420 + n, 7620 + n and 7820 + n, and the data directory
 ./data/dev/host-n. \`--base-port P\` changes the ports to P + n, P + 350 + n, P + 550 + n and P + 750 + n.
 
-## Beyond loopback
+## Listen on a network address
 
 If \`bind\` is not a loopback address (127.0.0.0/8, ::1, localhost), the host starts only if every port uses TLS and requires
 credentials:

@@ -53,7 +53,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'an IP address or a host name',
       onChange: applies(),
       description:
-        'Address on which the host listens, for every port except the monitoring port. Any address other than loopback requires TLS and credentials: see “Beyond loopback”.'
+        'Address on which the host listens, for every port except the monitoring port. Any address other than loopback requires TLS and credentials: see “Listen on a network address”.'
     }),
     advertise: Type.String({
       default: '',
@@ -185,7 +185,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: defaultZone,
       onChange: stays(
-        'The stored zone is kept even if the host has lost its disk. Two kinds of host do adopt a new zone, unless it is the default: the only host of a datacenter, and a new host that is waiting because of its zone. Any other spare host adopts the new zone if you empty its data directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
+        'The stored zone is kept even if the host has lost its disk. Two kinds of host do adopt a new zone, unless it is the default: the only host of a datacenter, and a new host that is waiting because of its zone. Any other spare host adopts the new zone if you empty its data directory. See [Add zones to an existing cluster](zones.md#add-zones-to-an-existing-cluster).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
@@ -219,7 +219,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 1,
       maximum: limits.replicasMax,
       onChange: stays(
-        'Repair and consistent buckets use the stored value. A host with a higher value also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
+        'Repair and consistent buckets use the stored value. A host with a higher value also writes extra copies, and counts them in its quorums. [Change a bucket’s replication factor](growing.md#change-a-buckets-replication-factor) instead.'
       ),
       description:
         'Number of hosts that hold each key (N), unless the bucket overrides it. It is fixed when the cluster is created. A cluster with fewer hosts keeps one replica on each host.'

@@ -21,7 +21,7 @@ export function misplacementText(found: Misplacement): Advice & { readonly detai
     case 'outside':
       return {
         detail: `${host} is not allowed to join: ${differenceOf(found)}`,
-        remedy: `${correction}. To create the datacenter ${value}, start its first host with gateway.join and without join. If the cluster’s first host should have had ${value}, see docs/datacenters.md#a-wrong-or-forgotten-dc`
+        remedy: `${correction}. To create the datacenter ${value}, start its first host with gateway.join and without join. If the cluster’s first host should have had ${value}, see docs/datacenters.md#a-wrong-or-missing-dc-setting`
       }
     case 'waiting': {
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
@@ -34,7 +34,7 @@ export function misplacementText(found: Misplacement): Advice & { readonly detai
       return {
         detail: `${host} seems to have been started without the zone setting: ${differenceOf(found)}`,
         ...adviceOf([
-          way(`start a host with the zone that ${host} should have; see docs/zones.md#a-forgotten-zone`),
+          way(`start a host with the zone that ${host} should have; see docs/zones.md#a-wrong-or-missing-zone`),
           way(`then let ${host} leave`, `carillon leave ${host}`, 'carillon commit')
         ])
       }

@@ -13,8 +13,8 @@ import type { LogPart } from '../log/log-part.ts'
 export type WorkScope = 'hint target' | 'neighbour' | 'datacenter peer' | 'thread' | 'settled host' | 'cluster'
 
 /**
- * When a kind of work runs; docs/failure-modes.md#times lists that for operators. Each interval is drawn at random from ¾ to 5/4
- * of its value, so that hosts and items do not run in lockstep.
+ * When a kind of work runs; docs/failure-modes.md#timeouts-and-intervals lists that for operators. Each interval is drawn at
+ * random from ¾ to 5/4 of its value, so that hosts and items do not run in lockstep.
  */
 export interface Rhythm {
   /** How long a due item gives way to kinds with a lower `yieldMs`. */

@@ -96,7 +96,7 @@ export const machineRows = {
     severity: 'problem',
     mayRefuse: false,
     cause: 'the disk corrupted or lost data that had been flushed',
-    remedy: 'check the disk, then move log/*.damaged out of the data directory; see docs/recovery.md#go-on-after-a-damaged-log'
+    remedy: 'check the disk, then move log/*.damaged out of the data directory; see docs/recovery.md#recover-from-a-damaged-log'
   }),
   log_repaired: checkRow({
     severity: 'warning',

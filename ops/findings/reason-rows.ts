@@ -12,7 +12,7 @@ import { reasonRow } from './health-row.ts'
 import { awayWays, thirdHostWays, unblockingText } from './host-ways.ts'
 import { fullDiskPage, outageRemedy } from './machine-rows.ts'
 
-const roomPage = 'docs/growing.md#room-on-the-disks'
+const roomPage = 'docs/growing.md#disk-space-for-rebalancing'
 
 const is = (host: string, detail: string): string => `${host} is ${detail}`
 const allAway = (_: object, { hosts }: ClusterOutline): string[] => awayNames(hosts)

@@ -28,7 +28,7 @@ t.test('turns: two subjects, three rounds → they alternate, and each figure ha
 t.test(
   'docs/performance.md: a section with a table of figures → names an existing command; the page, its release and processor',
   async t => {
-    const advice = ['Tune it', 'Run the benchmarks']
+    const advice = ['Tuning', 'Run the benchmarks']
     const sections = read('docs/performance.md')
       .split(/^## /m)
       .map(text => ({ title: text.slice(0, text.indexOf('\n')), text }))

@@ -53,6 +53,21 @@ t.test('source: a page of the manual is named → it exists, with the heading', 
   t.same(deadAmong(links), [])
 })
 
+t.test('a release links to a heading that has since been renamed → the old anchor still exists', async t => {
+  const released = {
+    datacenters: ['a-wrong-or-forgotten-dc'],
+    'failure-modes': ['times'],
+    growing: ['change-the-n-of-a-bucket', 'room-on-the-disks'],
+    recovery: ['decide-for-a-restore', 'go-on-after-a-damaged-log'],
+    troubleshooting: ['who-reaches-whom'],
+    zones: ['a-forgotten-zone', 'give-a-cluster-zones']
+  }
+  const links = Object.entries(released).flatMap(([page, anchors]) =>
+    anchors.map(anchor => ({ name: '0.9.0', target: `docs/${page}.md`, anchor }))
+  )
+  t.same(deadAmong(links), [])
+})
+
 t.test('docs/README.md: links every page of the manual', async t => {
   const index = read('docs/README.md')
   const pages = documents.filter(name => name !== 'README.md' && !isDecision(name))
@@ -117,15 +132,18 @@ function withoutCode(text: string): string {
   return text.replace(/^```[\s\S]*?^```/gm, '')
 }
 
-/** Anchors as Git hosting sites form them: lower case, hyphens for spaces, no punctuation. */
+/**
+ * Anchors of headings, as Git hosting sites form them: lower case, hyphens for spaces, no punctuation. A renamed heading may also
+ * keep its old anchor in an `<a id>` on the line before it.
+ */
 function anchorsOf(text: string): Set<string> {
-  const headings = [...withoutCode(text).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) => heading)
-  return new Set(
-    headings.map(heading =>
-      heading
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-')
-    )
+  const prose = withoutCode(text)
+  const current = [...prose.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-')
   )
+  const former = [...prose.matchAll(/^<a id="([\w-]+)"><\/a>\n#+ /gm)].map(([, anchor = '']) => anchor)
+  return new Set([...current, ...former])
 }

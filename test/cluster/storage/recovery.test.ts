@@ -29,7 +29,7 @@ const lostHosts: Chain = {
     await follow(0)
   },
 
-  async 'Go on after a damaged log'({ t, site, shop, follow }) {
+  async 'Recover from a damaged log'({ t, site, shop, follow }) {
     const segments = () => site.endsWith(0, 'find data/host-2/log -name "*.log" -size +1')
     // The host may have just moved its whole log to the table.
     for (let isRunning = true; isRunning || (await segments()) === ''; isRunning = false) {
@@ -53,11 +53,11 @@ const lostHosts: Chain = {
   },
 
   // Two of the three disks that saw the first backup are already gone.
-  async 'Decide for a restore'({ t, site, shop, firstBackup, follow }) {
+  async 'Resolve doubtful keys in a restore'({ t, site, shop, firstBackup, follow }) {
     await shop.untilPurged(firstBackup, 'orders')
     await shop.untilPurged(firstBackup, 'sessions')
     const refusal = await site.endsWith(1, 'carillon restore backups/shop')
-    for (const text of ['doubtful: orders', 'doubtful: sessions', /cannot tell.*recovery\.md#decide-for-a-restore/])
+    for (const text of ['doubtful: orders', 'doubtful: sessions', /cannot tell.*recovery\.md#resolve-doubtful-keys-in-a-restore/])
       fits(t, refusal, typeof text === 'string' ? including(text) : text)
     await shop.compare(t)
     await follow(0)
@@ -74,7 +74,7 @@ const lostHosts: Chain = {
     await follow(0)
   },
 
-  async 'Go on without most hosts'({ t, site, shop, follow }) {
+  async 'Recover from losing a majority of hosts'({ t, site, shop, follow }) {
     const onSurvivor = structuredClone(shop.model)
     await site.kill(1)
     await shop.work()
@@ -149,7 +149,7 @@ const lostData: Chain = {
     await follow(1)
   },
 
-  async 'Remove a dead newcomer'({ site, shop, follow }) {
+  async 'Remove a host that died while joining'({ site, shop, follow }) {
     await site.launch(5, '--newcomers wait')
     for (const words of ['join host-5', 'throttle 1K', 'commit']) await site.run(`carillon ${words}`)
     await site.untilLogged(5, 'has started its part of a plan')
