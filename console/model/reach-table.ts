@@ -47,7 +47,7 @@ export function reachConcerns(reach: ReachOfHosts | undefined): Concern[] {
   // The first is the most serious.
   const title = `${grouped(concerns.length)} connections between hosts are broken`
   const hosts = [...new Set(concerns.flatMap(concern => concern.hosts))]
-  return [{ ...concerns[0]!, hosts, title, since: undefined, next: 'See “Who reaches whom” below.', parts: concerns }]
+  return [{ ...concerns[0]!, hosts, title, since: undefined, next: 'See “Connectivity between hosts” below.', parts: concerns }]
 }
 
 export function troubleText({ hosts, text }: ReachTrouble): string {

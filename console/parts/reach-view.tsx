@@ -30,7 +30,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
   const troubles = reach === undefined ? [] : reachTroubles(reach)
   if (names.length < 2) return null
   return (
-    <Card title="Who reaches whom">
+    <Card title="Connectivity between hosts">
       <PollNote poll={poll} what="the connections between hosts" />
       {reach !== undefined && poll.failure === undefined && <p>{reachSentence(reach)}</p>}
       {reach !== undefined && names.length <= tableHostsMax && <ReachTable reach={reach} names={names} />}

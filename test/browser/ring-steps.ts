@@ -68,7 +68,7 @@ export const ringSteps: Steps = {
 
     await t.test('all hosts are up → a table says that each reaches every other one, and since when', async () => {
       await visit(page, 'Overview')
-      const reach = page.getByRole('region', { name: 'Who reaches whom' })
+      const reach = page.getByRole('region', { name: 'Connectivity between hosts' })
       await reach.getByText('All hosts can reach each other.').waitFor()
       await reach.getByRole('row', { name: 'host-2 yes yes' }).waitFor()
       await reach.getByLabel('All connections of').selectOption('host-2')
