@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# Build it from the root of the checkout: docker build -f deploy/compose/Dockerfile -t carillon:0.9.0 .
+# Build it from the root of the checkout: docker build -f deploy/compose/Dockerfile -t carillon:0.10.0 .
 FROM node:24-trixie-slim AS build
 WORKDIR /opt/carillon
 COPY package.json package-lock.json .npmrc ./

@@ -2,7 +2,7 @@
 name: carillon
 
 x-host: &host
-  image: carillon:0.9.0
+  image: carillon:0.10.0
   # Only host-1 builds the image, because concurrent builds of the same tag can fail.
   pull_policy: never
   restart: unless-stopped

@@ -39,7 +39,7 @@ spec:
           # The backup comes first, so that old backups are deleted only after a new one has succeeded.
           initContainers:
             - name: backup
-              image: carillon:0.9.0
+              image: carillon:0.10.0
               args: [backup, /backups/carillon, --incremental, --verify]
               env:
                 - { name: CARILLON_SERVERS, value: "tls://carillon-clients.carillon.svc:7420" }
@@ -59,7 +59,7 @@ spec:
                 - { name: tls, mountPath: /run/carillon/tls, readOnly: true }
           containers:
             - name: prune
-              image: carillon:0.9.0
+              image: carillon:0.10.0
               args: [backup, prune, /backups/carillon, --keep, "14"]
               securityContext: *closed
               resources: *resources

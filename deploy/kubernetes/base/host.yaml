@@ -55,7 +55,7 @@ spec:
               app.kubernetes.io/name: carillon
       initContainers:
         - name: zone
-          image: carillon:0.9.0
+          image: carillon:0.10.0
           command: [node, /opt/zone/zone.mjs, /run/carillon/settings/carillon.yaml]
           env:
             - name: NODE_NAME
@@ -78,7 +78,7 @@ spec:
             - { name: settings, mountPath: /run/carillon/settings }
       containers:
         - name: host
-          image: carillon:0.9.0
+          image: carillon:0.10.0
           args: [host]
           env:
             - name: CARILLON_NAME
