@@ -37,5 +37,5 @@ export function knowsLoans({ version }: HostView): boolean {
 
 export const cannotStartFirst = fault(
   'unavailable',
-  'the host of this group runs an earlier release, in which a new group always begins now: complete the upgrade, or leave out start'
+  'the host of this group runs an earlier release, in which a new group always begins now: complete the upgrade, or leave out the option start'
 )

@@ -153,7 +153,8 @@ export function isToken(name: string): boolean {
 /** @throws {RangeError} if a part is not a valid token */
 export function threadAddressOf(host: string, thread: string): ThreadAddress {
   for (const part of [host, thread]) {
-    if (!isToken(part)) throw new RangeError(`${JSON.stringify(part)} is not an address token: use 1 to 64 of A-Z a-z 0-9 _ -`)
+    if (!isToken(part))
+      throw new RangeError(`${JSON.stringify(part)} is not an address token: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
   }
   return `${host}.${thread}` as ThreadAddress
 }

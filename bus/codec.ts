@@ -69,7 +69,7 @@ export function codecRegistry(
         codec.write(message, writer)
         return
       }
-      if (!plain) throw new RangeError(`${message.kind} has no codec, which this bus requires`)
+      if (!plain) throw new RangeError(`${message.kind} has no codec, but this bus requires one`)
       writer.u8(0)
       writePlain(message.replyTo === undefined ? message : withoutReplyTo(message), writer)
     },
@@ -104,6 +104,6 @@ function plainMessage(reader: Reader): Message {
   ) {
     return reader.fail('a message has no kind')
   }
-  if (Object.hasOwn(value, 'replyTo')) return reader.fail('a message has its replyTo in the payload')
+  if (Object.hasOwn(value, 'replyTo')) return reader.fail('the payload of a message contains replyTo')
   return value as Message
 }

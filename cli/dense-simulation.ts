@@ -80,7 +80,7 @@ async function runAll(
         stop,
         take: (result, { seed, kind }) => {
           if (!result.ok)
-            throw new Error(`the simulation of seed ${seed}, ${kind}, was aborted: ${result.error.message}`, {
+            throw new Error(`the ${kind} simulation of seed ${seed} was aborted: ${result.error.message}`, {
               cause: result.error
             })
           take(result.value)

@@ -60,7 +60,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
         '--datacenter cannot be used with HOST or --wait: it removes all hosts of the datacenter, and always waits'
       )
     if (named === undefined && datacenter === undefined)
-      throw new UsageError('the host is missing: give its name, or --datacenter NAME')
+      throw new UsageError('no host was specified: give its name, or --datacenter NAME')
     if (flags.wait !== true && datacenter === undefined) refuseUnused(command, ['--within'], 'without --wait')
     if (flags.abort === true) refuseUnused(command, ['--wait'], 'with --abort')
     if (flags.acceptLoss === true) refuseUnused(command, ['--abort'], 'with --accept-loss')

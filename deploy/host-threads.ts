@@ -303,7 +303,7 @@ export class HostThreads {
     try {
       return await sendCommand(this.#thread('api'), 'readiness', undefined, readinessMsMax)
     } catch {
-      return { ready: false, missing: ['its HTTP interface does not answer'], serves: false, strain: 'late' }
+      return { ready: false, missing: ['its HTTP interface is not responding'], serves: false, strain: 'late' }
     }
   }
 

@@ -284,6 +284,6 @@ export function resolverNameFault(name: unknown): Fault | undefined {
   const shown = JSON.stringify(name)?.slice(0, 80)
   return fault(
     'bad_request',
-    `${shown} is not a name for a merge function: use 1 to 64 characters from A-Z a-z 0-9 _ . -, beginning with a letter or digit`
+    `${shown} is not a valid name for a merge function: use 1 to 64 characters from A-Z a-z 0-9 _ . -, beginning with a letter or digit`
   )
 }

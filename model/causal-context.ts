@@ -184,7 +184,7 @@ export function readContext(cursor: Cursor): CausalContext {
   if (cloud.length === 0) return vector.length === 0 ? emptyContext : { vector, cloud: none }
   for (let at = 0; at < cloud.length; at += 2) {
     if (vectors.covers(vector, cloud[at]!, cloud[at + 1]!))
-      throw new MalformedBytes('it lists a version separately that its vector already covers', start)
+      throw new MalformedBytes('it lists a version that is already covered by its version vector', start)
   }
   return { vector, cloud }
 }

@@ -28,7 +28,7 @@ const range = `from ${Number.MIN_SAFE_INTEGER} to ${Number.MAX_SAFE_INTEGER}`
 
 const refused = (detail: string): Fault => fault('bad_request', detail, { outcome: 'refused' })
 const hasId = refused(
-  'a count cannot have an "id" or a Nats-Msg-Id, since a plain number does not remember ids: remove it, or use a bucket of counters'
+  'a count cannot have an "id" or a Nats-Msg-Id, because increments of plain numbers are not deduplicated: remove it, or use a bucket of counters'
 )
 const hasOtherMembers = refused('a count cannot be combined with other operations: send only {"count": n}')
 const badAmount = refused(`"count" is not valid: give it once, as a whole number ${range} without an exponent`)

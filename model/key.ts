@@ -61,7 +61,7 @@ export function bucketFault(bucket: string): Fault | undefined {
     ? undefined
     : fault(
         'bad_request',
-        `bucket ${JSON.stringify(bucket.slice(0, 80))} is not a valid bucket name: use 1 to 64 of A-Z a-z 0-9 _ -, beginning with a letter or digit`
+        `bucket ${JSON.stringify(bucket.slice(0, 80))} is not a valid bucket name: use 1 to 64 characters from A-Z a-z 0-9 _ -, beginning with a letter or digit`
       )
 }
 

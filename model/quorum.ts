@@ -40,12 +40,15 @@ export class Quorum {
     const primariesAsked = terms.primariesAsked ?? asked
     for (const count of [n, needed, primariesNeeded, durableNeeded, asked, primariesAsked]) {
       if (!Number.isInteger(count) || count < 0)
-        throw new RangeError(`a quorum has a count of ${count}: use whole numbers from 0`)
+        throw new RangeError(`a quorum has a count of ${count}: use a whole number of 0 or more`)
     }
     if (needed < 1 || needed > n || primariesNeeded > n || durableNeeded > n) {
-      throw new RangeError(`needed ${needed}, primaries ${primariesNeeded}, durable ${durableNeeded} do not fit n = ${n}`)
+      throw new RangeError(
+        `a quorum of ${needed} (${primariesNeeded} primary, ${durableNeeded} durable) is not valid for n = ${n}`
+      )
     }
-    if (primariesAsked > asked) throw new RangeError(`${primariesAsked} primaries are more than the ${asked} that were asked`)
+    if (primariesAsked > asked)
+      throw new RangeError(`${primariesAsked} primaries were asked, but only ${asked} replicas in total`)
     this.n = n
     this.needed = needed
     this.primariesNeeded = primariesNeeded
@@ -113,7 +116,7 @@ export class Quorum {
 
   #settle(primary: boolean): void {
     if (this.#outstanding === 0 || (primary && this.#primariesOutstanding === 0)) {
-      throw new RangeError(`a ${primary ? 'primary' : 'fallback'} answered that was not asked`)
+      throw new RangeError(`a ${primary ? 'primary' : 'fallback'} answered without being asked`)
     }
     this.#outstanding--
     if (primary) this.#primariesOutstanding--
@@ -155,7 +158,8 @@ export function quorumOf(n: number): number {
 export function resolveQuorum(asked: QuorumAsked, n: number, kind: 'read' | 'write', usual = 0): QuorumNeeds | Fault {
   const { level, replicas = 0, primaries = 0, durable = 0 } = asked
   const letter = kind === 'read' ? 'r' : 'w'
-  if (kind === 'read' && durable !== 0) return fault('bad_request', `dw is ${durable}: a read stores nothing, so leave dw out`)
+  if (kind === 'read' && durable !== 0)
+    return fault('bad_request', `dw is ${durable}: it has no effect on a read, so leave it out`)
   const bad =
     badCount(letter, replicas, n) ??
     badCount(`p${letter}`, primaries, n) ??

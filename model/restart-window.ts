@@ -15,7 +15,7 @@ export class RestartWindow {
 
   constructor(intensity: number, periodMs: number) {
     if (!Number.isInteger(intensity) || intensity < 0)
-      throw new RangeError(`intensity is ${intensity}: use a whole number of restarts, from 0`)
+      throw new RangeError(`intensity is ${intensity}: use a whole number of restarts, 0 or more`)
     if (!(periodMs > 0) || !Number.isFinite(periodMs))
       throw new RangeError(`period is ${periodMs} ms: use a finite number above 0`)
     this.intensity = intensity

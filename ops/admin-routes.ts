@@ -69,7 +69,7 @@ function addRoutes(app: FastifyInstance, door: RouteParts): void {
     for (const route of operation.routes) {
       const [method = '', url = ''] = route.route.split(' ')
       const handler = generatedOf(operation, route, door) ?? handWritten[name as OperationName]
-      if (handler === undefined) throw new Error(`the route ${route.route} has no handler: give its row one`)
+      if (handler === undefined) throw new Error(`the route ${route.route} has no handler: add one to its definition`)
       const config = { need: operation.right, changesUsers: operation.changesUsers === true, replies: () => repliesOf(route) }
       app.route({ method, url, config, schema: schemaOf(operation, route), ...handler })
     }

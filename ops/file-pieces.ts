@@ -25,7 +25,8 @@ async function* piecesFrom(
   yield first.bytes
   for (let at = first.bytes.length; at < first.size; ) {
     const { bytes } = await piece(at)
-    if (bytes.length === 0) throw errorOf(fault('internal', `${what} ends at ${at} of ${first.size} bytes`))
+    if (bytes.length === 0)
+      throw errorOf(fault('internal', `${what} is truncated: only ${at} of ${first.size} bytes were received`))
     yield bytes
     at += bytes.length
   }

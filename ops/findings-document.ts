@@ -80,7 +80,7 @@ const meanings: Readonly<Record<Code, string>> = {
   parts_lost:
     '[parts of the table](storage.md#a-lost-part) could not be used, and their keys are lost unless another host has them',
   log_damaged:
-    'the commit log [was damaged](recovery.md#recover-from-a-damaged-log), and the writes there are lost unless another host has them',
+    'the commit log [was damaged](recovery.md#recover-from-a-damaged-log), and the affected writes are lost unless another host has them',
   log_repaired: 'the commit log was damaged, but no writes were lost',
   files_moved: 'a host refuses writes, because its files were [moved or deleted](damage.md) while in use',
   table_stalled: 'a host cannot write its table',

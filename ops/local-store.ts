@@ -48,7 +48,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
     return await new Promise<T>((resolve, reject) => {
       const answered = work(admin!, requests)
       const late = timeoutAfter(clock, timeoutMs, () =>
-        reject(errorOf(fault('timeout', `there was no answer to ${name} in time`)))
+        reject(errorOf(fault('timeout', `there was no answer to the ${name} request in time`)))
       )
       answered
         .finally(() => late.cancel())

@@ -125,7 +125,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
    */
   start(spec: SupervisorSpec): void {
     if (this.#root !== undefined) throw new Error(`the tree of ${this.thread} was already started`)
-    if (spec.type !== 'supervisor') throw new RangeError('supervision: the root is an actor: use a supervisor')
+    if (spec.type !== 'supervisor') throw new RangeError('supervision: the root must be a supervisor, not an actor')
     checkSpecification(spec)
     this.#root = new Supervisor(this, this, spec)
     const error = this.#root.start()
@@ -147,7 +147,9 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     const root = this.#root
     if (root?.state !== 'running') throw new Error(`${name} did not start: the root supervisor of ${this.thread} is not running`)
     if (root.spec.strategy !== 'one-for-one')
-      throw new Error(`${name} did not start: the root supervisor is ${root.spec.strategy}; put the actor into its tree`)
+      throw new Error(
+        `${name} did not start: the root supervisor has the strategy ${root.spec.strategy}: declare the actor in the supervision tree instead`
+      )
     if (this.startChild(root.name, spec) !== undefined) return this.ref(name)
     const isFull = this.#cells.size >= limits.actorsPerThreadMax
     const why = isFull ? 'actor limit reached on this thread' : this.#crashes.findLast(crash => crash.actor === name)?.error

@@ -23,7 +23,7 @@ const failures = {
   crashed: 'the actor ended while handling the message',
   unreachable: 'its thread is not reachable',
   timeout: 'no reply in time',
-  stopped: 'the system that asked has stopped'
+  stopped: 'the actor system that sent the request has stopped'
 } as const
 
 /** Why an `ask` has no reply. After the first three reasons, the message was certainly not handled. */
@@ -118,7 +118,9 @@ export class Asks {
     return new Promise<Message>((resolve, reject) => {
       const { kind } = question
       if (typeof timeoutMs !== 'number' || !(timeoutMs > 0 && timeoutMs <= askTimeoutMsMax))
-        throw new RangeError(`the timeout of an ask is ${timeoutMs}: use milliseconds above 0, at most ${askTimeoutMsMax}`)
+        throw new RangeError(
+          `the timeout of an ask is ${timeoutMs}: use a number of milliseconds above 0 and at most ${askTimeoutMsMax}`
+        )
       if (question.replyTo !== undefined) throw new TypeError(`'${kind}' has a replyTo: leave it out, since ask sets it`)
       if (this.#isClosed) throw this.#error('stopped', to, kind)
       if (this.#waiting.size >= limits.asksPerThreadMax)

@@ -263,7 +263,7 @@ export function quorumFault(
 }
 
 export function timeoutFault(what: string, needed: number, answered: number, outcome: 'indeterminate' | undefined): Fault {
-  const detail = `the ${what} timed out with ${answered} of ${needed} replies: ${outcome === undefined ? 'try again' : 'some replica may hold it, so read the key before you retry'}`
+  const detail = `the ${what} timed out with ${answered} of ${needed} replies: ${outcome === undefined ? 'try again' : 'the write may have been stored on a replica, so read the key before you retry'}`
   return fault('timeout', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })
 }
 

@@ -261,13 +261,16 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     moved: (name, to, hasLost) => state().relays.add(groupIdOf(name), to, hasLost),
     pullAgain: (pull, silent) => pullShare(state(), pull, context, silent),
     wentBack({ bucket, group }) {
-      context.log.warn({ bucket, group }, 'a consumer has changes that the hosts have lost, so its group starts over with a gap')
+      context.log.warn(
+        { bucket, group },
+        'a consumer received changes that the hosts have since lost, so its group starts over with a gap'
+      )
     },
     moveDenied({ bucket, group }, user) {
       denials.add()
       context.log.warn(
         { bucket, group, user },
-        'since was ignored, because another user owns the group: use carillon groups reset'
+        'the option since was ignored, because another user owns the group: use carillon groups reset'
       )
     },
     attemptFailed({ bucket, group }, failure, isStored) {
@@ -276,7 +279,7 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
       if ((isStored && failure.attempts + failure.replaced !== 2) || context.now() - warnedMs < warningMs) return
       warnedMs = context.now()
       const what = isStored
-        ? 'a change keeps failing in a group'
+        ? 'a consumer group keeps failing to process a change'
         : 'a group has too many failing keys to store, so its position cannot advance'
       context.log.warn({ bucket, group }, `${what}: see carillon groups`)
     },

@@ -43,7 +43,10 @@ export interface FeedStart {
 /** No thread finds its mark in this position, so a feed that resumes there begins with a gap. */
 export const unknownPosition: FeedPosition = Object.freeze({ marks: [], snapshot: undefined })
 
-const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without a position')
+const notHere = fault(
+  'bad_request',
+  'the position refers to a partition that this cluster does not have: start without a position'
+)
 
 /** @param since as in `PullChanges` */
 export function startOf(

@@ -84,7 +84,7 @@ function letSelfIn(state: GossipState, context: GossipContext): void {
   const { seat, weight, place, isWaiting: waits } = former
   context.log.warn(
     { uid, formerly: former.uid },
-    'no member answers: this host is rejoining the members that are listed in its data directory'
+    'no member is answering: this host is rejoining the members that are listed in its data directory'
   )
   const ticket = ticketOf(members)
   takeWelcome(
@@ -132,7 +132,10 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
       return refuse('its name is already in use (it can join once the other host is down)', holder)
     }
     if (holder.dc !== member.dc)
-      return refuse(`its name belongs to a host of datacenter ${holder.dc}, but its dc is ${member.dc}`, holder)
+      return refuse(
+        `it is configured for datacenter ${member.dc}, but its name belongs to a host of datacenter ${holder.dc}`,
+        holder
+      )
     if (holder.route !== member.route && holder.uid !== formerly)
       return refuse('its name belongs to a host at another address, which is down', holder)
   }

@@ -263,7 +263,7 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   if (witnesses.length > 0 && !acceptsLoss)
     return fault(
       'bad_request',
-      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, and told only ${witnesses.join(', ')}: try again when they can be reached. To continue without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, which only ${witnesses.join(', ')} would know: try again when they can be reached. To continue without the writes that they have accepted since then, make sure that they stay off, and run carillon remove ${name} --accept-loss`
     )
   const isCutOff = !isOwner(self, ringRowsOf(state)) && removerOf(ringRowsOf(state), self, subject) === self
   if (standing === 'joining' && isCutOff && hasVotes(state.table) && !acceptsLoss)

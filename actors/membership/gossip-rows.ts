@@ -350,7 +350,7 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
   if (!isClaim && claimed.incarnation > self.incarnation && isFirst(state, 'outbid'))
     context.log.warn(
       { uid: self.uid, theirs: claimed.incarnation, ours: self.incarnation },
-      'other hosts know a later incarnation of this host'
+      'other hosts have seen a later incarnation of this host'
     )
   setSelf(state, { ...self, incarnation: claimed.incarnation + 1 }, context)
 }

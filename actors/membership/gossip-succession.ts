@@ -35,7 +35,10 @@ export function cancelIfCorrected(state: GossipState, context: GossipContext): v
   const subject = isSucceeding(self) ? state.members.get(self.replaces!) : undefined
   if (subject === undefined || replaces === undefined || replaces === subject.name) return
   takeRingEvent(state, { kind: 'revoke-death', subject }, context)
-  context.log.warn({ member: subject.name, replaces }, 'cancelled the replacement of a host that the setting no longer names')
+  context.log.warn(
+    { member: subject.name, replaces },
+    'cancelled the replacement of a host, because the replaces setting no longer names it'
+  )
 }
 
 export function observeSuccession({ successor }: GossipState, { metrics }: GossipContext): void {

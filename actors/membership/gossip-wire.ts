@@ -62,7 +62,7 @@ function readCondition(reader: Reader): Condition {
   const flags = reader.u8()
   const state: HostState | undefined = hostStates[flags & 7]
   const standing = standings[(flags >> standingShift) & 3]
-  if (state === undefined || standing === undefined) return reader.fail('unknown state of a host')
+  if (state === undefined || standing === undefined) return reader.fail('a host is in an unknown state')
   const incarnation = reader.varint()
   const heartbeat = reader.varint()
   const seen = (flags & hasSeen) === 0 ? '' : hexWord(reader.u32())
@@ -194,7 +194,11 @@ function writeDeath({ uid, incarnation, order }: Death, writer: Writer): void {
 function readDeath(reader: Reader): Death {
   const uid = reader.u32()
   const incarnation = reader.varint()
-  return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
+  return {
+    uid,
+    incarnation,
+    order: deathOrders[reader.u8()] ?? reader.fail('the command to remove a dead host is of an unknown type')
+  }
 }
 
 function writeHealing({ afterMs, postponement, disk, toTwo, writeQuorum, succession }: HealingTerms, writer: Writer): void {
@@ -227,7 +231,7 @@ function readHealing(reader: Reader): HealingTerms {
 
 function readSuccession(reader: Reader): SuccessionNotice {
   const of = reader.utf8()
-  const stage = successionStages[reader.u8()] ?? reader.fail('unknown stage of a successor')
+  const stage = successionStages[reader.u8()] ?? reader.fail('a successor is in an unknown stage')
   return { of, stage, text: reader.utf8() }
 }
 
@@ -274,7 +278,7 @@ function readMember(reader: Reader): Member {
   const dead = reader.position < end ? readList(reader, deathBytesMin, readDeath) : []
   const joinsWith = reader.position < end ? readList(reader, joinerBytesMin, readJoiner) : []
   const healing = reader.position < end ? { healing: readHealing(reader) } : {}
-  if (reader.position > end) reader.fail('a row exceeds its length')
+  if (reader.position > end) reader.fail('a row is longer than its declared length')
   reader.raw(end - reader.position)
   const row = { name, uid, ...condition, dc, zone, weight, threads, http, nats, route, version, pid }
   return {

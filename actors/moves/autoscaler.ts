@@ -179,7 +179,7 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
   },
 
   undelivered(state, reason, context) {
-    refused(state, `it was not answered (${reason})`, context)
+    refused(state, `there was no answer (${reason})`, context)
   },
 
   summary: ({ args, last, cluster, departed, memory, plans, refusal }) => ({
@@ -346,7 +346,7 @@ function noteDepartures({ departed }: ScaleState, before: readonly HostView[], m
 /** Orders one host to be stopped at each check, until that succeeds. The highest comes first, as a StatefulSet requires. */
 function stopDepartedHost(state: ScaleState, view: RingView, context: ScaleContext): void {
   if (state.stopping !== undefined && context.now() >= state.stopping.untilMs)
-    endStop(state, 'it was not answered', context, state.stopping.correlation)
+    endStop(state, 'there was no answer', context, state.stopping.correlation)
   const name = lastOf([...state.departed.keys()].map(each => ({ name: each })))
   if (name === undefined || state.stopping !== undefined) return
   // If this host is cut off, it may not know that the other has joined again.

@@ -439,7 +439,7 @@ function takeRoom(state: TransferState, disk: DiskFacts, context: TransferContex
       .add()
     context.log.warn(
       { share: disk.dividing_share },
-      'dividing the table is taking too long, so the transfer continues at the same time'
+      'dividing the table is taking too long, so the transfer continues without waiting for it'
     )
   }
   state.isOutOfRoom = room.isExhausted && state.active.size > 0

@@ -124,12 +124,12 @@ const serverPattern = /^(?!\d{1,5}$)(?:(?:nats|tls):\/\/)?(?:\[[0-9A-Fa-f:]+\]|[
 export function clientSettings(options: ConnectOptions): ClientSettings {
   checkNames(options, names)
   const cluster = options.cluster ?? clientDefaults.cluster
-  if (typeof cluster !== 'string' || !isToken(cluster)) throw bad('cluster', cluster, '1 to 64 of A-Z a-z 0-9 _ -')
+  if (typeof cluster !== 'string' || !isToken(cluster)) throw bad('cluster', cluster, '1 to 64 characters from A-Z a-z 0-9 _ -')
   const login = clientLogin(options, cluster)
   const { name, zone } = options
   if (name !== undefined && !isClientName(name)) throw bad('name', name, '1 to 64 printable ASCII characters')
   if (zone !== undefined && !(typeof zone === 'string' && /^[\w.-]{1,64}$/.test(zone)))
-    throw bad('zone', zone, '1 to 64 of A-Z a-z 0-9 _ . -')
+    throw bad('zone', zone, '1 to 64 characters from A-Z a-z 0-9 _ . -')
   const servers = login.connection === undefined ? serversOf(options.servers) : [login.connection.getServer()]
   return {
     servers,

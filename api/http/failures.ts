@@ -17,7 +17,7 @@ const keyFault = fault(
   'bad_request',
   'a key in a path must not contain a plain slash: write / as %2F, or use ?encoding=base64url if a proxy decodes it'
 )
-const bucketFault = fault('bad_request', 'the name of a bucket contains a slash: use 1 to 64 of A-Z a-z 0-9 _ -')
+const bucketFault = fault('bad_request', 'the name of a bucket contains a slash: use 1 to 64 characters from A-Z a-z 0-9 _ -')
 
 /**
  * Explains a path that matches no route because its key or bucket was not encoded. A 404 would look like a missing value.

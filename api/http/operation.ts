@@ -87,7 +87,7 @@ export function operationOf(
     const shownAs = `the parameter ${name}`
     if (name === 'bucket') {
       if (bucket !== undefined && bucket !== value)
-        return badParameter(shownAs, value, `the bucket of the path, ${bucket}, or none`)
+        return badParameter(shownAs, value, `the same bucket as in the path (${bucket}), or no such parameter`)
       named = value
     } else if (name === 'encoding') {
       const given = oneOf(shownAs, value, keyEncodings)
@@ -178,7 +178,7 @@ function takeHeaders(request: HttpRequest, reader: OptionsReader): Fault | undef
     if (taken === true) continue
     if (taken !== false) return taken
     const remedy = spellings.get(name) ?? 'see docs/http.md for the supported ones'
-    return fault('bad_request', `the header ${JSON.stringify(header.slice(0, 64))} is unknown over HTTP: ${remedy}`)
+    return fault('bad_request', `the header ${JSON.stringify(header.slice(0, 64))} is not supported over HTTP: ${remedy}`)
   }
   return undefined
 }

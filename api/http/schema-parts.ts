@@ -18,14 +18,14 @@ export const keyInPath: Schema = {
 
 export const bucketInPath: Schema = {
   type: 'object',
-  properties: { bucket: text('1 to 64 of A-Z a-z 0-9 _ -') },
+  properties: { bucket: text('1 to 64 characters from A-Z a-z 0-9 _ -') },
   required: ['bucket']
 }
 
 export const bucketAndKeyInPath: Schema = {
   type: 'object',
   properties: {
-    bucket: text('1 to 64 of A-Z a-z 0-9 _ -'),
+    bucket: text('1 to 64 characters from A-Z a-z 0-9 _ -'),
     key: text('The key, percent-encoded; with encoding=base64url, the base64url of its bytes')
   },
   required: ['bucket', 'key']

@@ -175,7 +175,7 @@ export class JobAttempt {
         resolve(outcome)
       }
       let limit = clock.after(terms.handlerTimeoutMs, () => {
-        const error = errorOf(fault('timeout', `the handler took over ${terms.handlerTimeoutMs} ms (handlerTimeoutMs)`))
+        const error = errorOf(fault('timeout', `the handler took longer than ${terms.handlerTimeoutMs} ms (handlerTimeoutMs)`))
         end({ kind: 'overdue', error, handling })
         this.#abort.abort(error)
       })

@@ -32,7 +32,7 @@ export function jobRequestOf(bucket: string, body: Uint8Array, pairBytesMax: num
     throw errorOf(pairTooLarge(body.length, pairBytesMax, 'the request with key, value and jobs is', 'make them smaller'))
   const members = valid(membersOf(valid(jsonTextOf(body)), 'the request'))
   const op = valid(textMember(members, 'op'))
-  if (op !== 'get' && op !== 'write') throw bad('"op"', op, 'get or write')
+  if (op !== 'get' && op !== 'write') throw bad('"op"', op, '"get" or "write"')
   valid(unknownMember(members, memberNames[op], `the ${op}`))
   const key = valid(requiredText(members, 'key', `the ${op}`))
   keyIn(bucket, key)

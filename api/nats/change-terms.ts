@@ -120,5 +120,5 @@ const malformedShare = badRequest(
   'the payload is not valid for a group: send {"group":"…","member":"…","seen":N}, with the name of this member and the number of the last reply'
 )
 const malformed = badRequest(
-  `the payload is not {"since":"POSITION","prefix":"…","wait_ms":N} with N up to ${limits.feedWaitMsMax}: leave out what you do not need`
+  `the payload is not valid: send {"since":"POSITION","prefix":"…","wait_ms":N} with N up to ${limits.feedWaitMsMax}, and leave out the members that you do not need`
 )

@@ -37,7 +37,10 @@ export function clientRequestOf(
   }
   if (kind === 'peek-list') return peekListOf(message, given)
   if (kind !== 'get' && kind !== 'put' && kind !== 'delete' && kind !== 'peek')
-    return fault('bad_request', `clients send get, peek, put, host-check and delete, not ${JSON.stringify(kind.slice(0, 40))}`)
+    return fault(
+      'bad_request',
+      `a client cannot send a request of kind ${JSON.stringify(kind.slice(0, 40))}: expected get, peek, put, host-check or delete`
+    )
   if (kind !== 'peek' && given['hops'] !== 0) return fault('bad_request', '"hops" is not 0: a client cannot forward requests')
   const key = checkedKey(given['key'])
   if (isFault(key)) return key

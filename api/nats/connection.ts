@@ -41,7 +41,7 @@ export function headersOf(message: { readonly headers?: MsgHdrs | undefined }): 
     const why = headerText((error as Error).message).slice(0, 160)
     return fault(
       'bad_request',
-      `the headers are malformed (${why}): use printable ASCII without spaces and colons in their names`,
+      `the headers are malformed (${why}): header names must be printable ASCII without spaces or colons`,
       {
         outcome: 'refused'
       }

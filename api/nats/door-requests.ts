@@ -402,7 +402,7 @@ function noRoute({ routes }: State): Fault {
 }
 
 function gone(thread: ThreadAddress): Fault {
-  return fault('unavailable', `nothing listens at ${thread} any more: the write may have been stored on a replica`, {
+  return fault('unavailable', `nothing is listening at ${thread} any more: the write may have been stored on a replica`, {
     outcome: 'indeterminate'
   })
 }

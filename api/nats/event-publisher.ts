@@ -318,7 +318,7 @@ function bucketsOf(data: Uint8Array): readonly string[] | Fault {
     asked = undefined
   }
   if (!Array.isArray(asked) || asked.length > bucketsAskedMax || !asked.every(isBucket))
-    return fault('bad_request', `the payload is not {"buckets":[…]} with at most ${bucketsAskedMax} names: name the buckets`)
+    return fault('bad_request', `the payload is not valid: send {"buckets":[…]} with at most ${bucketsAskedMax} bucket names`)
   return asked
 }
 

@@ -233,7 +233,7 @@ export class Attempts {
     else if (message.kind === 'got' || message.kind === 'written') this.#replied(request, message as Got | Written, nowMs)
     else {
       const kind = JSON.stringify(message.kind.slice(0, 40))
-      this.#fail(request, errorOf(fault('internal', `a coordinator answered with ${kind}, which is not a reply`)))
+      this.#fail(request, errorOf(fault('internal', `a coordinator answered with an unexpected message of kind ${kind}`)))
     }
     return true
   }
@@ -248,7 +248,7 @@ export class Attempts {
   /** The broker reported that nothing listens at `thread`, for the batch of that flush. */
   unreachable(thread: ThreadAddress, flush: number | undefined): void {
     const nowMs = this.#clock.now()
-    const why = `nothing listens at ${thread}, whose host may be down`
+    const why = `nothing is listening at ${thread}, whose host may be down`
     for (const request of this.inFlight.values())
       if (request.to?.address.startsWith(`${thread}.`) === true) this.#fail(request, unanswered(request, 'unavailable', why))
     const gone = this.routes?.coordinator(thread)

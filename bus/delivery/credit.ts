@@ -226,7 +226,7 @@ export interface Note {
 /** Reads a note at the reader's position and moves past it. @throws {MalformedFrame} if it is not a note */
 export function readNote(reader: Reader): Note {
   const at = reader.position
-  if (reader.remaining < noteBytes || reader.u8() !== noteMark) reader.fail('its credit note is malformed')
+  if (reader.remaining < noteBytes || reader.u8() !== noteMark) reader.fail('its flow control data is malformed')
   const timeMs = reader.f64()
   const leadMs = reader.f64()
   reader.position = at + countsAt

@@ -67,7 +67,7 @@ export class PieceCollector {
    */
   take(sender: ThreadAddress, reader: Reader): Buffer | undefined {
     reader.varint()
-    if (!this.#isPrefix(reader)) reader.fail('a frame that announces a piece holds something else')
+    if (!this.#isPrefix(reader)) reader.fail('a frame is marked as a piece of a message, but does not contain one')
     reader.position += piecePrefix.length + 4
     const id = `${sender} ${reader.u32()}`
     const index = reader.u32()

@@ -110,7 +110,7 @@ function readHead(buffer: Buffer, at: number, end: number): void {
   const length = lengths[token - 0xc0] as 1 | 2 | 4
   head.size += length
   if (form === fixed) return
-  if (form === 0) throw new MalformedFrame('a value contains an extension', at)
+  if (form === 0) throw new MalformedFrame('a value contains a msgpack extension type, which is not supported', at)
   const declared = number(buffer, at + 1, length, end)
   if (form === bytes) head.size += declared
   else if (form === text) head.text = declared
@@ -118,7 +118,7 @@ function readHead(buffer: Buffer, at: number, end: number): void {
   else if (form === map) {
     head.entries = declared * 2
     head.isMap = 1
-  } else if (declared !== 0) throw new MalformedFrame('a value contains an extension', at)
+  } else if (declared !== 0) throw new MalformedFrame('a value contains a msgpack extension type, which is not supported', at)
 }
 
 /** Checks one value. @returns where it ends */
@@ -145,12 +145,12 @@ function endOfPlain(reader: Reader): number {
         length === proto.length &&
         buffer.compare(proto, 0, length, at + size, Math.min(at + size + length, end)) === 0
       ) {
-        throw new MalformedFrame('a key of a value is __proto__', at)
+        throw new MalformedFrame('a value has a member named __proto__', at)
       }
       if (length > 2 && buffer[at + size] === 0xef && buffer[at + size + 1] === 0xbb) hasMarkedText = true
       size += length
     } else if (isKey) {
-      throw new MalformedFrame('a key of a value is not text', at)
+      throw new MalformedFrame('a value has a member name that is not text', at)
     }
     if (size > end - at) throw new MalformedFrame('a value is truncated', at)
     at += size

@@ -58,7 +58,7 @@ export class Reader {
   }
 
   u8(): number {
-    if (this.position >= this.end) this.fail('1 byte is expected, 0 are left')
+    if (this.position >= this.end) this.fail('1 byte is expected, but none is left')
     return this.buffer[this.position++] as number
   }
 
@@ -84,7 +84,7 @@ export class Reader {
   }
 
   varint(): number {
-    if (this.position >= this.end) this.fail('1 byte is expected, 0 are left')
+    if (this.position >= this.end) this.fail('1 byte is expected, but none is left')
     const first = this.buffer[this.position++] as number
     return first < 0x80 ? first : this.#varintTail(first & 0x7f)
   }
@@ -150,13 +150,14 @@ export class Reader {
   count(bytesEach = 1): number {
     const count = this.varint()
     const left = this.end - this.position
-    if (count * bytesEach > left) this.fail(`${count} entries of ${bytesEach} or more bytes are expected, ${left} bytes are left`)
+    if (count * bytesEach > left)
+      this.fail(`${count} entries of ${bytesEach} or more bytes are expected, but only ${left} bytes are left`)
     return count
   }
 
   #take(length: number): number {
     const at = this.position
-    if (length > this.end - at) this.fail(`${length} bytes are expected, ${this.end - at} are left`)
+    if (length > this.end - at) this.fail(`${length} bytes are expected, but only ${this.end - at} are left`)
     this.position = at + length
     return at
   }

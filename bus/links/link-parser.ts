@@ -249,7 +249,7 @@ function numberOf(line: Buffer, word: number, most: number): number {
   let at = start
   for (; at < end && line[at]! >= 0x30 && line[at]! <= 0x39; at++) number = number * 10 + (line[at]! - 0x30)
   if (at < end || end - start > 16 || number > most)
-    throw new LinkProtocolError(`${wordOf(line, word).slice(0, 20)} is not a number up to ${most}`)
+    throw new LinkProtocolError(`${wordOf(line, word).slice(0, 20)} is not a number from 0 to ${most}`)
   return number
 }
 

@@ -109,7 +109,8 @@ const dropShare = 3 / 4
  */
 export function natsConfigText(config: NatsConfig): string {
   for (const name of [config.cluster, config.serverName]) {
-    if (!isToken(name)) throw new RangeError(`${JSON.stringify(name)} is not a valid name: use 1 to 64 of A-Z a-z 0-9 _ -`)
+    if (!isToken(name))
+      throw new RangeError(`${JSON.stringify(name)} is not a valid name: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
   }
   const { ports, bindHost } = config
   const requestPrefix = config.gateway === undefined ? config.cluster : gatewayNameOf(config.cluster, config.gateway.dc)
@@ -216,7 +217,7 @@ function userEntry({ user, password }: Credentials, more?: string): string {
 function secret(text: string): string {
   if (!/^(?!\$2[abxy]\$)[\x21-\x7e]{1,512}$/.test(text))
     throw new RangeError(
-      'NATS credentials must be 1 to 512 printable ASCII characters without spaces, and must not begin like a bcrypt hash'
+      'NATS credentials must be 1 to 512 printable ASCII characters without spaces, and must not have the prefix of a bcrypt hash'
     )
   return text
 }

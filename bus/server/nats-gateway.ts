@@ -46,7 +46,9 @@ export function gatewayText(
   const urls = [...remotes].filter(([name]) => name !== dc)
   for (const name of [dc, ...urls.map(([name]) => name)]) {
     if (!isToken(name.replaceAll('.', '-')))
-      throw new RangeError(`${JSON.stringify(name)} is not a valid datacenter name: use 1 to 64 of A-Z a-z 0-9 _ . -`)
+      throw new RangeError(
+        `${JSON.stringify(name)} is not a valid datacenter name: use 1 to 64 characters from A-Z a-z 0-9 _ . -`
+      )
   }
   const known = urls.map(
     ([name, routes]) =>

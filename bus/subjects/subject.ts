@@ -30,7 +30,7 @@ export const defaultCluster = 'carillon'
 /** @throws {RangeError} if the cluster's name is not a valid token */
 export function subjectScheme(cluster: string = defaultCluster, door: SubjectScheme['door'] = 'a', user?: string): SubjectScheme {
   if (!isToken(cluster))
-    throw new RangeError(`${JSON.stringify(cluster)} is not a valid cluster name: use 1 to 64 of A-Z a-z 0-9 _ -`)
+    throw new RangeError(`${JSON.stringify(cluster)} is not a valid cluster name: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
   return user === undefined ? { cluster, door } : { cluster, door, user }
 }
 

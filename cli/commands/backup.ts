@@ -263,7 +263,7 @@ async function verifyCuts(terminal: Terminal, directory: BackupDirectory, flags:
     await terminal.output.write(`${text}\n`)
     if (signal.aborted) throw new CommandFailure('interrupted before everything was checked')
     if (damages.length > 0)
-      throw new CommandFailure(`the backup is damaged in ${new Set(damages.map(({ file }) => file)).size} files`)
+      throw new CommandFailure(`the backup has ${counted(new Set(damages.map(({ file }) => file)).size, 'damaged file')}`)
   })
 }
 

@@ -223,7 +223,8 @@ function callerAdvice(estimate: CapacityEstimate): string[] {
   const cores = usableCores(plan.caller, plan.hostCpu)
   const fewer = hostsIfAskingOwners(estimate) ?? hosts
   const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count. The setting http.threadsPort lets more threads serve HTTP, but this estimate does not account for that.`
-  const noTeams = 'CPU use was measured with the teams placement. With spread, each request costs more, so plan for more hosts.'
+  const noTeams =
+    'CPU use was measured with the placement "teams". With "spread", each request costs more, so plan for more hosts.'
   const forwarded = `${Math.round(100 * host.forwarded)} % of the requests are forwarded to an owner of their key.`
   return [
     ...(decidedBy === 'cpu' && cores < plan.hostCpu ? [oneThread] : []),

@@ -36,7 +36,8 @@ export function completionCommand(entries: () => readonly CommandEntry[]): Comma
         .argument('[-]', 'read the words of a command line from standard input, one per line, and print their completions')
         .action(async (shell: Shell, dash: string | undefined) => {
           if (dash === undefined) return terminal.output.write(scripts[shell])
-          if (dash !== '-') throw new UsageError(`${JSON.stringify(dash.slice(0, 80))} is not valid here: write - or nothing`)
+          if (dash !== '-')
+            throw new UsageError(`${JSON.stringify(dash.slice(0, 80))} is not valid here: pass "-", or omit the argument`)
           const lines = await linesOf(terminal, shell, entries())
           if (lines.length > 0) await terminal.output.write(`${lines.join('\n')}\n`)
         })

@@ -177,7 +177,9 @@ async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, stat
     )
   await withCluster(terminal, flags, async cluster => {
     if (state !== undefined && ((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfJobStates)
-      throw new CommandFailure('some hosts run a release without --state: upgrade all hosts first, or give KEY and NAME')
+      throw new CommandFailure(
+        'some hosts run a release that does not support --state: upgrade all hosts first, or give KEY and NAME'
+      )
     let sums = { changed: 0, forbidden: 0 }
     const progress = await startProgress(terminal, verb, 0, () => ({ doneUnits: sums.changed, text: changedText(verb, sums) }))
     try {

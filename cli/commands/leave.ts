@@ -43,7 +43,7 @@ async function abortLeaves(terminal: Terminal, flags: Flags, cluster: Cluster, h
   const missing = hosts.filter(name => !named.some(({ host }) => host === name))
   if (missing.length > 0)
     throw new CommandFailure(
-      `no plan includes the departure of ${missing.join(', ')}: to cancel a departure that has no plan, name only that host`
+      `no plan includes the departure of ${missing.join(', ')}: if a host is leaving outside of a plan, cancel its departure with a separate command that names only that host`
     )
   const open = changes.filter(({ stands }) => stands === 'waiting' || stands === 'moving')
   const others = open.filter(change => !named.includes(change))

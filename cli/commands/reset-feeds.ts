@@ -23,7 +23,7 @@ export function define(command: Command, terminal: Terminal): void {
       if (yes !== true) await confirm(terminal, `Reset the feeds of all buckets? ${effect}`, 'the feeds were not reset')
       await withCluster(terminal, flags, async cluster => {
         if (((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfFeedResets)
-          throw new CommandFailure('some hosts run a release without reset-feeds: upgrade all hosts first')
+          throw new CommandFailure('some hosts run a release that does not support reset-feeds: upgrade all hosts first')
         const reply = (await cluster.admin('feeds-reset', {}, flags.timeout)) as object
         await terminal.output.write(flags.json === true ? jsonLine(cluster, reply) : 'the feeds were reset on all hosts\n')
       })

@@ -24,7 +24,7 @@ export async function askAdmin<Name extends AdminName>(
     const isNotFound = error instanceof StoreError && error.code === 'not_found' && name !== 'cluster'
     if (!isNotFound || !(await hasEarlierHosts(cluster, timeoutMs))) throw error
     // A host answers a request that it does not know as it does for a missing thing.
-    const advice = 'some hosts run an earlier release: if it lacks this command, upgrade all hosts first'
+    const advice = 'some hosts run an earlier release, which may not support this command: upgrade all hosts first'
     throw errorOf({ ...error.fault, detail: `${error.fault.detail}; ${advice}` })
   }
 }

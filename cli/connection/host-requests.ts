@@ -51,7 +51,7 @@ export class HostRequests {
     const tried = new Set<HostContact>()
     const inFlight = new Set<Promise<Answered>>()
     let pauseMs = Math.max(pauseMsMin, timeoutMs * pauseShare)
-    let last = errorOf(fault('timeout', `no host answered ${name}`))
+    let last = errorOf(fault('timeout', `no host answered the ${name} request`))
     for (let attempts = 0; attempts < attemptsMax || inFlight.size > 0; ) {
       const isLast = attempts >= attemptsMax
       if (!isLast) {
@@ -99,7 +99,7 @@ export class HostRequests {
     for (;;) {
       const host = await this.#search.another(tried)
       if (host === undefined)
-        throw errorOf(fault('unavailable', `all hosts have stopped answering, and ${name} was not sent: try again`))
+        throw errorOf(fault('unavailable', `all hosts have stopped answering, and the ${name} request was not sent: try again`))
       tried.add(host)
       if (performance.now() - host.heardMs > freshMs && !(await this.#isUp(host))) {
         this.#search.fellSilent(host)
@@ -159,5 +159,5 @@ export class HostRequests {
 function unanswered({ host, server }: HostContact, name: string, request: Members): string {
   const { host: named } = request
   const where = typeof named === 'string' && named !== host ? `${named}, asked through ${host},` : `${host} at ${server}`
-  return `${where} gave no answer to ${name} in time`
+  return `${where} did not answer the ${name} request in time`
 }

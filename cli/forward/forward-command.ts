@@ -47,14 +47,14 @@ export function defineForward(jobs: Command, terminal: Terminal): void {
 async function forward(terminal: Terminal, names: readonly string[], flags: ForwardFlags): Promise<void> {
   const { bucket, concurrency, attempts, handlerTimeout: handlerTimeoutMs } = flags
   for (const name of names)
-    if (!isJobName(name)) throw new UsageError(`${JSON.stringify(name)} is not the name of a job: use ${jobNameRule}`)
+    if (!isJobName(name)) throw new UsageError(`${JSON.stringify(name)} is not a valid job name: use ${jobNameRule}`)
   const address = serviceAddressOf(flags.to)
   const service = await serviceOf(address, flags)
   const handler = ({ key, name, data, id, attempt, signal }: Job): Promise<void> =>
     service.send(id, JSON.stringify({ bucket, key, name, data, id, attempt }), signal)
   const onError = (thrown: unknown, job: Job | undefined): void => {
     const [{ key, name, id, attempt }, error] = [job ?? ({} as Partial<Job>), textOf(thrown)]
-    const what = job === undefined ? 'a request to the store' : `attempt ${attempt} of the job ${name} of ${key}`
+    const what = job === undefined ? 'a request to the store' : `attempt ${attempt} of the job ${name} for the key ${key}`
     if (flags.json === true) void terminal.output.write(`${JSON.stringify({ bucket, key, name, id, attempt, error })}\n`)
     else void terminal.errors.write(`${printable(`${what} failed: ${error}`)}\n`)
   }
@@ -78,7 +78,7 @@ async function forward(terminal: Terminal, names: readonly string[], flags: Forw
 async function serviceOf(address: ServiceAddress, flags: ForwardFlags): Promise<Service> {
   const { subject, toTokenFile, toCreds, toCa, handlerTimeout: timeoutMs } = flags
   if ([address.login, toTokenFile, toCreds].filter(each => each !== undefined).length > 1)
-    throw new UsageError('a user in --to, --to-token-file and --to-creds cannot be used together: give only one')
+    throw new UsageError('--to-token-file, --to-creds and credentials in the --to URL cannot be used together: give only one')
   if (toCa !== undefined && !['https:', 'tls:'].includes(address.url.protocol))
     throw new UsageError('--to-ca has no effect without TLS: begin --to with https:// or tls://')
   const token = toTokenFile === undefined ? undefined : tokenIn('--to-token-file', toTokenFile)

@@ -80,7 +80,7 @@ export async function* ifBucketIsUsed(
   let isUsed = false
   const unused = (lines: string) =>
     new UsageError(
-      `--bucket ${bucket} is only for lines that name no bucket, but ${lines} name another, such as ${other}. Nothing was imported: give --into ${bucket} to store them there, or remove --bucket`
+      `--bucket ${bucket} applies only to lines that do not name a bucket, but ${lines} name a different bucket, such as ${other}. Nothing was imported: give --into ${bucket} to store them there, or remove --bucket`
     )
   for await (const item of read()) {
     // Dumps have no lines, and their pairs name no bucket.

@@ -254,7 +254,7 @@ function Actions({
   const { user, role, grants } = shown
   const path = `/${user}`
   const grant = async (field: Field): Promise<void> => {
-    if (grantsOf(field).length === 0) throw new Error('No keys were specified: enter a bucket.')
+    if (grantsOf(field).length === 0) throw new Error('Enter the bucket that the user should have access to.')
     await change('POST', `${path}/grants`, `${user} now has these grants.`, { grants: grantsOf(field) })
   }
   const revoke = (field: Field): Promise<void> =>

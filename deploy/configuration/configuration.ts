@@ -325,7 +325,7 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
   if (seeds.some(seed => !isPort(seed.slice(seed.lastIndexOf(':') + 1)))) refuse('join')
   if (checked.tracesUrl !== '' && checked.tracesEndpoint !== '') refuse('tracesUrl', 'empty if `traces.endpoint` is set')
   if (checked.autoscaleRemoves === 'any' && checked.autoscale !== 'event' && checked.autoscale !== 'off')
-    refuse('autoscaleRemoves', `highest if \`autoscale.by\` is ${checked.autoscale}`)
+    refuse('autoscaleRemoves', `the value \`highest\` if \`autoscale.by\` is ${checked.autoscale}`)
   if (checked.replaces === checked.name)
     refuse('replaces', 'the name of another host: a host that has lost its disk returns to its own place without this setting')
   else if (checked.replaces !== '' && checked.join.length === 0)

@@ -136,7 +136,7 @@ export function claimForProgram({ data, name, cluster }: Configuration['settings
   const members = (clusterFileIn(data).load()?.members ?? []).filter(member => !isGone(member.state))
   if (members.length > 1)
     throw new Error(
-      `${data} belongs to a cluster of ${members.length} hosts, so a program cannot open it alone: run it with carillon host --data, and use connect`
+      `${data} belongs to a cluster of ${members.length} hosts, so it cannot be opened as an embedded store: start the host with carillon host --data, and call connect() in your program`
     )
   const found = identityIn(data)
   const refusal = found && otherHostOf(data, found, { name, cluster })

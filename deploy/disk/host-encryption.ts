@@ -110,7 +110,7 @@ function idsInFile(path: string): readonly KeyId[] {
     // Reported below, with the name of the file.
   }
   throw new Error(
-    `${path} is damaged, so it is unknown which keys the records need: empty the data directory, so that the data is restored from the other hosts`
+    `${path} is damaged, so the host cannot tell which encryption keys its records need: empty the data directory, so that the data is restored from the other hosts`
   )
 }
 
@@ -231,6 +231,9 @@ export class HostEncryption {
   #warnOnce(reason: string): void {
     if (reason === this.#lastWarning) return
     this.#lastWarning = reason
-    this.#log.warn({ error: reason }, 'the new encryption keys cannot be used, so the previous ones stay in use: correct them')
+    this.#log.warn(
+      { error: reason },
+      'the new encryption keys cannot be used, so the previous ones stay in use: correct the new keys'
+    )
   }
 }

@@ -180,7 +180,7 @@ export class TableSpace {
       const refusal = this.#refusal(divides)
       if (refusal !== undefined && divides) throw new Error(refusal.detail)
       if (refusal !== undefined)
-        return log.warn({}, `packing is ${begun.packing}, but the file keeps its size: ${refusal.detail}`)
+        return log.warn({}, `packing is ${begun.packing}, but the file cannot be shrunk: ${refusal.detail}`)
     }
     const left = 1 - this.#last!.done_share
     if (divides)

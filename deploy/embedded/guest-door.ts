@@ -127,7 +127,8 @@ export class GuestDoor {
     })
     receivePackets(socket, packet => {
       if (guest !== undefined) return this.#receive(guest, packet)
-      if (packet.kind !== 'hello' || !isGuestName(packet.guest)) throw new MalformedFrame('the first packet is not a hello', 0)
+      if (packet.kind !== 'hello' || !isGuestName(packet.guest))
+        throw new MalformedFrame('the first packet is not a valid handshake', 0)
       if (this.#isTaking) guest = this.#greet(socket, packet)
     })
   }
@@ -171,7 +172,8 @@ export class GuestDoor {
 
   #receive(guest: Guest, packet: Packet): void {
     if (packet.kind === 'note') return this.#parts.audit.act({ ...packet.act, door: 'program', address: null, identity: 'none' })
-    if (packet.kind !== 'frame') throw new MalformedFrame(`a guest has sent ${packet.kind}`, 0)
+    if (packet.kind !== 'frame')
+      throw new MalformedFrame(`a program that shares the store sent an unexpected ${packet.kind} packet`, 0)
     if (!this.#isTaking) return
     guest.flush = Math.max(guest.flush, packet.flush)
     this.#parts.bus.fromGuest(packet.thread, { kind: 'frame', sender: guest.address, bytes: packet.bytes, sentMs: packet.sentMs })

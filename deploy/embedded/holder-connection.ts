@@ -45,7 +45,12 @@ export class HolderConnection {
           if (connection !== undefined) return connection.#receive(packet)
           silent.cancel()
           if (packet.kind === 'welcome') resolve((connection = new HolderConnection(socket, packet, helloMs)))
-          else socket.destroy(new Error(packet.kind === 'refusal' ? packet.why : `its holder has sent ${packet.kind}`))
+          else
+            socket.destroy(
+              new Error(
+                packet.kind === 'refusal' ? packet.why : `the process that holds it sent an unexpected ${packet.kind} packet`
+              )
+            )
         })
         sendPacket(socket, hello)
       })

@@ -142,7 +142,7 @@ function packetOf(reader: Reader): Packet {
   if (tag === frameTag) return frameOf(reader)
   if (tag === timedFrameTag) {
     const sentMs = reader.f64()
-    return Number.isFinite(sentMs) ? { sentMs, ...frameOf(reader) } : reader.fail('a frame has no valid time')
+    return Number.isFinite(sentMs) ? { sentMs, ...frameOf(reader) } : reader.fail('a frame has an invalid timestamp')
   }
   let value: unknown
   try {
@@ -150,7 +150,7 @@ function packetOf(reader: Reader): Packet {
   } catch {
     reader.fail('a packet is not JSON')
   }
-  return isPacket(value) ? value : reader.fail('a packet is of no known kind')
+  return isPacket(value) ? value : reader.fail('a packet has an unknown type')
 }
 
 /** Calls `receive` for each packet. If a packet or one of its messages is malformed, the socket is destroyed with that error. */

@@ -209,7 +209,7 @@ class SharedStore implements StoreParts {
 
   #awaitHolder(name: string, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const why = fault('timeout', `there was no answer to ${name} in time, because no process holds the store`)
+      const why = fault('timeout', `there was no answer to the ${name} request in time, because no process holds the store`)
       const late = systemClock.after(deadlineMs - systemClock.now(), () => reject(errorOf(why)))
       void this.#connected.then(() => (late.cancel(), resolve()))
     })

@@ -58,7 +58,7 @@ function adviceOn(text: string): string {
   if (namesake.test(text)) return namesakeAdvice
   const [, one, other] = otherCluster.exec(text) ?? []
   if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server reported a problem'
-  return `a route between the NATS clusters ${one} and ${other} is refused: give a new host the same cluster and dc as the hosts in its join, and a gateway.port only if they have one`
+  return `a route between the NATS clusters ${one} and ${other} is refused: a new host needs the same cluster and dc settings as the hosts that it joins. Set gateway.port on it only if those hosts have it set`
 }
 
 /**

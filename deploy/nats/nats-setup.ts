@@ -127,7 +127,7 @@ async function hasCurrentServer(folder: string): Promise<boolean> {
 async function installWithin(way: InstallWay, msMax: number | undefined, clock: Clock, signal?: AbortSignal): Promise<void> {
   const limit = new AbortController()
   const timer =
-    msMax === undefined ? undefined : clock.after(msMax, () => limit.abort(new Error(`it took over ${msMax / 1_000} s`)))
+    msMax === undefined ? undefined : clock.after(msMax, () => limit.abort(new Error(`it took longer than ${msMax / 1_000} s`)))
   try {
     await way.install(signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]))
   } catch (error) {

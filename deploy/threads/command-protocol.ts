@@ -86,7 +86,7 @@ export function sendCommand<Name extends CommandName>(
 export function serveCommands<Kind extends ThreadKind>(kind: Kind, handlers: CommandHandlers<Kind>) {
   return (name: string, argument: unknown): unknown => {
     const handler = (handlers as Partial<Record<string, (argument: unknown) => unknown>>)[name]
-    if (handler === undefined) throw new Error(`the ${kind} thread knows no command ${name}`)
+    if (handler === undefined) throw new Error(`the ${kind} thread does not support the command ${name}`)
     return handler(argument)
   }
 }

@@ -40,7 +40,10 @@ export function settleEpochs(identity: HostIdentity, log: Log): void {
     identity.settle()
     log.info({}, 'all owners have the writes of earlier runs, so their epochs can be used again')
   } catch (error) {
-    log.warn({ error: String(error) }, 'settled epochs cannot be saved: the next run checks them again')
+    log.warn(
+      { error: String(error) },
+      'the list of reusable epochs cannot be saved: they will be checked again after the next start'
+    )
   }
 }
 

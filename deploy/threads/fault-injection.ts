@@ -142,6 +142,6 @@ export function breakThread(fault: Fault): void {
     case 'crash':
     case 'full':
     case 'mute':
-      throw new Error(`only a data thread takes the fault ${fault.kind}`)
+      throw new Error(`the fault ${fault.kind} can be injected only into a data thread`)
   }
 }

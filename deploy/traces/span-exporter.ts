@@ -97,7 +97,7 @@ export class SpanExporter implements SpanSink {
     const { clock, log, receiver } = this.#options
     if (clock.now() - this.#rejectionLoggedMs < rejectionLogMs) return
     this.#rejectionLoggedMs = clock.now()
-    log.warn({ receiver, rejected: count, reason }, 'the trace receiver rejects spans: they are dropped')
+    log.warn({ receiver, rejected: count, reason }, 'the trace receiver is rejecting spans, so they are dropped')
   }
 
   /** Logs the first failure, and the first success after it. */
@@ -106,7 +106,7 @@ export class SpanExporter implements SpanSink {
     const isFailing = failure !== undefined
     if (isFailing === this.#isFailing) return
     this.#isFailing = isFailing
-    if (isFailing) log.warn({ receiver, error: failure }, 'the trace receiver does not accept spans: they are dropped')
+    if (isFailing) log.warn({ receiver, error: failure }, 'spans cannot be delivered to the trace receiver, so they are dropped')
     else log.info({ receiver }, 'the trace receiver accepts spans again')
   }
 }

@@ -65,7 +65,7 @@ function addedUser(
   if (!isUserName(name))
     return fault(
       'bad_request',
-      `${JSON.stringify(name.slice(0, 64))} is not a valid user name: use 1 to 32 of A-Z a-z 0-9 _ -, beginning with a letter or digit, and do not use a name that is reserved for hosts`
+      `${JSON.stringify(name.slice(0, 64))} is not a valid user name: use 1 to 32 characters from A-Z a-z 0-9 _ -, beginning with a letter or digit, and do not use a name that is reserved for hosts`
     )
   if (known !== undefined && known.isRemoved !== true)
     return fault('key_exists', `the user ${name} already exists: change it, or choose another name`)

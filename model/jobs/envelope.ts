@@ -14,7 +14,7 @@ import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
 const memberNames = ['envelope', 'jobs', 'lease', 'value']
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}$/
-export const jobNameRule = '1 to 64 of A-Z a-z 0-9 _ . : -, beginning with a letter or digit'
+export const jobNameRule = '1 to 64 characters from A-Z a-z 0-9 _ . : -, beginning with a letter or digit'
 /** The most that the envelope with a lease takes, and that a job takes beside its name and data. */
 const envelopeBytes = 260
 const jobBytes = 170 + limits.jobErrorBytesMax

@@ -154,7 +154,7 @@ function mapSteps(name: Name, argument: unknown): readonly Step[] | Fault {
     const wrong = argument.find(field => typeof field !== 'string')
     return wrong === undefined
       ? (argument as string[]).map(field => ({ kind: 'drop', field }))
-      : fault('bad_request', `"remove" has ${shown(wrong)}: expected names of fields`)
+      : fault('bad_request', `"remove" contains ${shown(wrong)}: expected only field names`)
   }
   if (!isObject(argument)) return badMutation('map', `${shown(name)} is ${shown(argument)}, not an object with fields`)
   const steps: Step[] = []

@@ -80,7 +80,7 @@ export function judgeSuccession(facts: SuccessionFacts): SuccessionVerdict {
   if (formers.some(({ isWaiting }) => isWaiting !== true))
     return { stands: 'needless', why: 'this host has been a member before' }
   if (formers.some(({ healing }) => healing?.succession?.of === name && healing.succession.stage === 'refused'))
-    return refused(`it had refused to do so before it lost its data directory. ${choices(facts)}`)
+    return refused(`it had already refused this replacement before it lost its data directory. ${choices(facts)}`)
   const subject = targetOf(succession, members)
   if (subject === undefined) {
     const owners = members.filter(member => isOwner(member, members))
@@ -93,7 +93,8 @@ export function judgeSuccession(facts: SuccessionFacts): SuccessionVerdict {
   if (heir !== undefined && !isOwner(subject, members))
     return refused(`${heir.name} has taken that place. Stop ${self.name}, or ${joinAdvice(self)}`)
   if (isGone(subject.state)) return { stands: 'needless', why: `${name} is no longer a member` }
-  if (hasRun(subject, facts)) return refused(`${name} has been running since ${self.name} first started. ${choices(facts)}`)
+  if (hasRun(subject, facts))
+    return refused(`${name} has been up at some point since ${self.name} first started. ${choices(facts)}`)
   if (succession.hasBegun === true) return refused(`the replacement was cancelled. ${choices(facts)}`)
   if (!isOwner(subject, members))
     return refused(`${name} has no place on the ring. Run carillon remove ${name}, and ${joinAdvice(self)}`)
@@ -119,7 +120,7 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (risk !== undefined) return `${risk}. To accept the loss, run ${replaceCommand(facts)}`
   if (!facts.canHeal) return `a member runs a release that does not support this. Run ${replaceCommand(facts)}`
   if (mayHaveWatched(subject, facts))
-    return `${self.name} has lost its data directory, and cannot tell whether ${name} has been running since its first start. If that is the right host, run ${replaceCommand(facts)}`
+    return `${self.name} has lost its data directory, and cannot tell whether ${name} has been up at any time since ${self.name} first started. If that is the right host, run ${replaceCommand(facts)}`
   // The command is refused while there is another plan.
   const shortcut = planIn(members) === undefined ? `. To start immediately, run ${replaceCommand(facts)}` : ''
   if (!hasWaited) return `${name} has to stay down for a minute${shortcut}`

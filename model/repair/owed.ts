@@ -54,7 +54,7 @@ export function encodeOwed({ sinceMs, digest, siblings }: Owed): Uint8Array {
 /** @throws {RangeError} if the record is not such a note */
 export function decodeOwed(record: Uint8Array): Owed {
   if (record.length < headBytes)
-    throw new RangeError(`a replication note has ${record.length} bytes, but needs at least ${headBytes}`)
+    throw new RangeError(`a pending replication record has ${record.length} bytes, but needs at least ${headBytes}`)
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength)
   return { sinceMs: bytes.readDoubleBE(0), digest: bytes.readDoubleBE(8), siblings: bytes.subarray(headBytes) }
 }

@@ -77,17 +77,17 @@ function readLongVarint(cursor: Cursor): number {
   let scale = 1
   for (let at = start; at < start + 8; at++) {
     const byte = bytes[at]
-    if (byte === undefined) throw new MalformedBytes('the bytes end within a number', at)
+    if (byte === undefined) throw new MalformedBytes('the data ends in the middle of a number', at)
     value += (byte & 0x7f) * scale
     if (byte < 0x80) {
       if (byte === 0) throw new MalformedBytes('a number is not in its shortest form', at)
-      if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytes('a number passes 2^53 - 1', start)
+      if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytes('a number exceeds 2^53 - 1', start)
       cursor.at = at + 1
       return value
     }
     scale *= 128
   }
-  throw new MalformedBytes('a number passes 2^53 - 1', start)
+  throw new MalformedBytes('a number exceeds 2^53 - 1', start)
 }
 
 /**
@@ -158,7 +158,7 @@ export function readDots(cursor: Cursor, oneCounterEach: boolean): readonly numb
   const count = readVarint(cursor)
   // An entry takes at least three bytes, so an impossible count is refused before anything is allocated for it.
   if (count * 3 > cursor.bytes.length - cursor.at) {
-    throw new MalformedBytes(`${count} entries are more than fit`, start)
+    throw new MalformedBytes(`${count} entries do not fit in the remaining data`, start)
   }
   if (count === 0) return none
   const dots: number[] = []
@@ -181,9 +181,9 @@ export function readDots(cursor: Cursor, oneCounterEach: boolean): readonly numb
     }
     if (uid > uidsMax || epoch >= epochs) throw new MalformedBytes('a vnode id is out of range', entry)
     if (oneCounterEach && i > 0 && uidStep === 0 && epochStep === 0) throw new MalformedBytes('a vnode is listed twice', entry)
-    if (counterStep === 0) throw new MalformedBytes('a counter is 0, or a dot is listed twice', entry)
+    if (counterStep === 0) throw new MalformedBytes('a counter is 0, or a version is listed twice', entry)
     counter += counterStep
-    if (counter > Number.MAX_SAFE_INTEGER) throw new MalformedBytes('a counter passes 2^53 - 1', entry)
+    if (counter > Number.MAX_SAFE_INTEGER) throw new MalformedBytes('a counter exceeds 2^53 - 1', entry)
     // An array that grows by a push allocates room for seventeen elements, but most lists have a single entry.
     if (count === 1) return [uid * epochs + epoch, counter]
     dots.push(uid * epochs + epoch, counter)

@@ -196,13 +196,13 @@ export function haveEqualHeaders(a: Uint8Array, b: Uint8Array): boolean {
 /** Moves the cursor to the start of the causal header. @returns where the header ends */
 function readPreamble(cursor: Cursor): number {
   const version = cursor.bytes[0]
-  if (version === undefined) throw new MalformedBytes('there are no bytes', 0)
+  if (version === undefined) throw new MalformedBytes('the data is empty', 0)
   if (version !== formatVersion)
     throw new MalformedBytes(`siblings have format ${version}, but this host supports ${formatVersion}`, 0)
   cursor.at = 1
   const length = readVarint(cursor)
   const end = cursor.at + length
-  if (end > cursor.bytes.length) throw new MalformedBytes('the bytes end within the causal header', cursor.bytes.length)
+  if (end > cursor.bytes.length) throw new MalformedBytes('the data ends in the middle of the causal header', cursor.bytes.length)
   return end
 }
 
@@ -232,7 +232,7 @@ function writeVersion(bytes: Buffer, offset: number, { contentType, expiresMs, m
 function readVersionDots(cursor: Cursor, context: CausalContext, headerEnd: number): readonly number[] {
   const start = cursor.at
   const dots = readDots(cursor, false)
-  if (cursor.at !== headerEnd) throw new MalformedBytes('the causal header does not end where it says', cursor.at)
+  if (cursor.at !== headerEnd) throw new MalformedBytes('the causal header does not match its declared length', cursor.at)
   for (let i = 0; i < dots.length; i += 2) {
     if (!covers(context, dots[i]!, dots[i + 1]!))
       throw new MalformedBytes(`the context does not cover version ${dots[i]}:${dots[i + 1]}`, start)
@@ -247,7 +247,7 @@ const parts = { flags: 0, modifiedMs: 0.5, expiresMs: 0.5, contentType: '', valu
 function readParts(cursor: Cursor): void {
   const start = cursor.at
   const flags = cursor.bytes[cursor.at++]
-  if (flags === undefined) throw new MalformedBytes('the bytes end before a version', start)
+  if (flags === undefined) throw new MalformedBytes('the data ends where a version was expected', start)
   const type = (flags >>> typeShift) & typeMask
   if (flags > flagsMax || (type !== typeOther && type >= commonTypes.length))
     throw new MalformedBytes(`flags ${flags} are unknown`, start)
@@ -301,7 +301,7 @@ function readBytes(cursor: Cursor): Uint8Array {
 function lengthOf(cursor: Cursor): number {
   const length = readVarint(cursor)
   if (cursor.at + length > cursor.bytes.length)
-    throw new MalformedBytes(`the bytes end within the ${length} of a value or content type`, cursor.bytes.length)
+    throw new MalformedBytes(`the data ends in the middle of a value or content type of ${length} bytes`, cursor.bytes.length)
   return length
 }
 
@@ -333,7 +333,8 @@ function readText(cursor: Cursor): string {
   const bytes = readBytes(cursor)
   if (!isUtf8(bytes)) throw new MalformedBytes('a content type is not UTF-8', start)
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8')
-  if (commonTypes.includes(text)) throw new MalformedBytes(`content type ${JSON.stringify(text)} is not in its short form`, start)
+  if (commonTypes.includes(text))
+    throw new MalformedBytes(`content type ${JSON.stringify(text)} is spelled out, but should be stored as a code`, start)
   if (bytes.length < oneByteMax) {
     last.text = text
     last.bytes = Uint8Array.from(bytes)
@@ -343,11 +344,11 @@ function readText(cursor: Cursor): string {
 
 function readDouble(cursor: Cursor): number {
   const { bytes, at: start } = cursor
-  if (start + 8 > bytes.length) throw new MalformedBytes('the bytes end within a time', bytes.length)
+  if (start + 8 > bytes.length) throw new MalformedBytes('the data ends in the middle of a timestamp', bytes.length)
   if (isLittleEndian) for (let at = 0; at < 8; at++) doubleBytes[at] = bytes[start + at]!
   else for (let at = 0; at < 8; at++) doubleBytes[7 - at] = bytes[start + at]!
   const value = double[0]!
-  if (!Number.isFinite(value) || Object.is(value, -0)) throw new MalformedBytes('a time is not a finite number', start)
+  if (!Number.isFinite(value) || Object.is(value, -0)) throw new MalformedBytes('a timestamp is not a finite number', start)
   cursor.at = start + 8
   return value
 }

@@ -129,7 +129,7 @@ function inflated(version: Sibling): Uint8Array {
     throw new MalformedValue(version, error.message)
   }
   if (length > limits.pairBytesCeiling)
-    throw new MalformedValue(version, `it claims ${length} bytes, over the limit of ${limits.pairBytesCeiling}`)
+    throw new MalformedValue(version, `its declared length is ${length} bytes, over the limit of ${limits.pairBytesCeiling}`)
   let plain: Uint8Array
   try {
     plain = inflateRawSync(version.value.subarray(cursor.at), { chunkSize: length + spareBytes, maxOutputLength: length + 1 })
@@ -137,7 +137,8 @@ function inflated(version: Sibling): Uint8Array {
     // An error of zlib: the bytes end too early, are not in its format, or exceed the claimed length.
     throw new MalformedValue(version, (error as Error).message)
   }
-  if (plain.length !== length) throw new MalformedValue(version, `it has ${plain.length} bytes but claims ${length}`)
+  if (plain.length !== length)
+    throw new MalformedValue(version, `it has ${plain.length} bytes, but its declared length is ${length}`)
   return plain
 }
 

@@ -50,7 +50,7 @@ export class BackupDirectory {
       await mkdir(join(this.path, name), { recursive: true, mode: directoryMode }).catch(error => {
         if ((error as NodeJS.ErrnoException).code !== 'ENOTDIR') throw error
         throw new BadManifest(
-          `${this.path} is a file, or its path goes through a file: specify a directory, which is created if it does not exist`
+          `${this.path} or one of its parents is a file: specify a directory, which is created if it does not exist`
         )
       })
       // Earlier releases left them readable for all. This fails on file systems without permissions, such as object stores.

@@ -289,7 +289,7 @@ function stringOf(request: Members, name: string): string {
 function listOf(request: Members, name: string): readonly unknown[] {
   const value = request[name] ?? []
   if (Array.isArray(value) && value.length <= hintSourcesMax) return value
-  throw badRequest(`"${name}" is not valid: expected a list of at most ${hintSourcesMax}`)
+  throw badRequest(`"${name}" is not valid: expected a list of at most ${hintSourcesMax} entries`)
 }
 
 function stringsOf(request: Members, name: string): readonly string[] {
@@ -301,7 +301,7 @@ function stringsOf(request: Members, name: string): readonly string[] {
 function cutOf(request: Members): string {
   const cut = stringOf(request, 'cut')
   if (/^[\w-]{1,96}$/.test(cut)) return cut
-  throw badRequest('"cut" is not valid: expected 1 to 96 characters of A-Z a-z 0-9 _ -')
+  throw badRequest('"cut" is not valid: expected 1 to 96 characters from A-Z a-z 0-9 _ -')
 }
 
 function bucketNamed(name: string): string {

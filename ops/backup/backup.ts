@@ -156,7 +156,9 @@ export async function childrenOf(
   const { partition, n, nodes } = query
   const reply = await askVnode(core, hostNamed(view, query.host), partition, { kind: 'nodes', n, nodes }, nodesMs)
   if (reply.kind === 'nodes') return reply.children
-  throw errorOf(reply.kind === 'failed' ? reply.fault : fault('internal', `a vnode answered ${reply.kind} to nodes`))
+  throw errorOf(
+    reply.kind === 'failed' ? reply.fault : fault('internal', `unexpected reply to a request for tree nodes: ${reply.kind}`)
+  )
 }
 
 export function rootText({ high, low }: { readonly high: number; readonly low: number }): string {

@@ -193,7 +193,7 @@ async function ownerPage(
 }
 
 function silent({ name }: HostView, partition: number) {
-  return fault('unavailable', `${name} does not answer for partition ${partition}`)
+  return fault('unavailable', `${name} did not answer for partition ${partition}`)
 }
 
 function sourceOf(

@@ -378,7 +378,7 @@ export function misfitOf(cut: Manifest, { bucket, isMirror }: RestoreOptions): s
   if (cut.bucket !== null && bucket !== undefined && bucket !== cut.bucket)
     return `backup ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another backup with --cut`
   if (isMirror === true && cut.isPartial)
-    return `backup ${cut.id} is partial, so a mirror would delete keys that are merely missing from the backup: choose another backup with --cut, or leave out --mirror`
+    return `backup ${cut.id} is partial, so --mirror would delete keys that are merely missing from the backup: choose another backup with --cut, or leave out --mirror`
   return undefined
 }
 

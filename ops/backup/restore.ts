@@ -105,13 +105,18 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
   for (const [bucket, n] of terms.buckets) {
     const here = chosenProperties(entryOf(table, bucket), defaults).n
     if (here === n) continue
-    throw errorOf(fault('unavailable', `bucket ${bucket} has n = ${here} here, not ${n}: try again in a moment`))
+    throw errorOf(
+      fault('unavailable', `bucket ${bucket} has n = ${here} on this host, but the restore expects ${n}: try again in a moment`)
+    )
   }
   for (const form of terms.forms) {
     const bucket = form.split(' ', 1)[0]!
     if (formOf(bucket, entryOf(table, bucket)?.properties) === form) continue
     throw errorOf(
-      fault('unavailable', `bucket ${bucket.slice(0, 64)} has a different type or resolver here: try again in a moment`)
+      fault(
+        'unavailable',
+        `bucket ${bucket.slice(0, 64)} has a different type or resolver on this host than the restore expects: try again in a moment`
+      )
     )
   }
 }

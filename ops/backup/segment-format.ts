@@ -125,7 +125,9 @@ export function bodyLengthOf(head: Buffer, number: number): number | undefined {
   const length = head.readUInt32LE(0)
   if (length === endMark) return undefined
   if (length >= bodyHeadBytes && length <= bodyBytesMax) return length
-  throw new DamagedSegment(`entry ${number} claims ${length} bytes, but the valid range is ${bodyHeadBytes} to ${bodyBytesMax}`)
+  throw new DamagedSegment(
+    `entry ${number} has a declared length of ${length} bytes, but the valid range is ${bodyHeadBytes} to ${bodyBytesMax}`
+  )
 }
 
 /** @throws {DamagedSegment} */
@@ -147,7 +149,7 @@ export function checkEnd(end: Buffer, entries: number): void {
   if (end.readUInt32LE(8) !== hash32(end.subarray(0, 8), 0))
     throw new DamagedSegment('the checksum of its trailer does not match')
   const claimed = end.readUInt32LE(4)
-  if (claimed !== entries) throw new DamagedSegment(`it has ${entries} entries, but claims ${claimed}`)
+  if (claimed !== entries) throw new DamagedSegment(`it has ${entries} entries, but declares ${claimed}`)
 }
 
 /** The key of an entry, for messages. The key itself may be damaged. */

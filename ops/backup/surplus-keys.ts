@@ -115,5 +115,5 @@ export function checkReadable({ hosts, silent, hints, unread_max }: CutBegun, un
   const names = [...new Set([...silent, ...unread, ...behind])]
   if (names.length <= unread_max) return
   const remedy = 'start or remove the hosts that are down, and run carillon repair --wait'
-  throw errorOf(fault('unavailable', `a mirror needs to see every write, but ${names.join(', ')} are down or behind: ${remedy}`))
+  throw errorOf(fault('unavailable', `--mirror needs to see every write, but ${names.join(', ')} are down or behind: ${remedy}`))
 }

@@ -25,7 +25,7 @@ const resizing = object(
   'Only while n changes'
 )
 
-export const bucketName = parameter.requiredText('1 to 64 of A-Z a-z 0-9 _ -')
+export const bucketName = parameter.requiredText('1 to 64 characters from A-Z a-z 0-9 _ -')
 const changedProperties = parameter.requiredJson<Members>()
 
 async function listBuckets(

@@ -189,7 +189,7 @@ export class BucketAdmin {
       )
     if (before.jobs === 'on') return
     if (wireOfAll(hostsOfAll(view)) < wireOfJobs)
-      throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
+      throw badRequest('some hosts run a release that does not support jobs: upgrade all hosts first')
     if (!(await this.#hasKeys(bucket))) return
     const hasData = `the bucket ${bucket} already contains data`
     if (before.type !== 'consistent')

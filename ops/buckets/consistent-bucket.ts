@@ -17,7 +17,7 @@ import type { StoreCore } from '../../api/requests/store-core.ts'
 export function notYetConsistent(view: RingView): Fault | undefined {
   const hosts = hostsOfAll(view)
   if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfVotes)
-    return fault('bad_request', 'some hosts run a release without consistent buckets: upgrade all hosts first')
+    return fault('bad_request', 'some hosts run a release that does not support consistent buckets: upgrade all hosts first')
   const away = awayOf(view)
   if (away.length === 0 && view.moving === 0) return undefined
   const which = away.map(({ name, state }) => `${name} (${state})`).join(', ')

@@ -68,7 +68,7 @@ export const checkRows = {
   healing_blocked: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'some keys have one replica too few until an operator intervenes',
+    cause: 'some keys are missing a replica until an operator intervenes',
     remedy: 'fix the cause, or start, replace or remove the host that is down'
   }),
   quorum_at_risk: checkRow<{ away: readonly string[]; replicas: number }>({
@@ -97,7 +97,7 @@ export const checkRows = {
   zones_uneven: checkRow<readonly Way[]>({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'a host takes load only from other hosts in its own zone, so the smallest zone limits the capacity of the cluster',
+    cause: 'a host can take over load only from hosts in its own zone, so the smallest zone limits the capacity of the cluster',
     remedy: ways => ways
   }),
   zone_missing: checkRow<Misplacement>({

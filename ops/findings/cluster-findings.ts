@@ -195,7 +195,7 @@ function versionFindings({ wire, hosts }: ClusterShown): Finding[] {
     releases.set(version, [...(releases.get(version) ?? []), name])
   const text = [...releases].map(([version, names]) => `${version} (${names.join(', ')})`).join(' and ')
   const what = `the hosts run ${counted(releases.size, 'release')}`
-  if (wire === null) return found('wire_version', { what, why: `${text}, without a wire version in common` })
+  if (wire === null) return found('wire_version', { what, why: `${text}, which have no wire version in common` })
   return releases.size < 2 ? [] : found('releases', { what, why: text })
 }
 

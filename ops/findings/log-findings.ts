@@ -7,7 +7,9 @@ import { found } from './health-table.ts'
 export function logFindings({ files, repairs }: LogDamageFacts = { files: 0, repairs: 0 }): Finding[] {
   const damaged = (count: number): string => `the commit log was damaged in ${counted(count, 'file')}`
   return [
-    ...(files === 0 ? [] : found('log_damaged', `${damaged(files)}, and the writes there are lost unless another host has them`)),
+    ...(files === 0
+      ? []
+      : found('log_damaged', `${damaged(files)}, and the affected writes are lost unless another host has them`)),
     ...(repairs === 0 ? [] : found('log_repaired', `${damaged(repairs)} since the host started, but no writes were lost`))
   ]
 }
@@ -31,6 +33,6 @@ export function partFindings(damaged = 0): Finding[] {
   if (damaged === 0) return []
   return found(
     'parts_lost',
-    `${counted(damaged, 'part')} of the table could not be used, and the keys there are lost unless another host has them`
+    `${counted(damaged, 'part')} of the table could not be used, and the affected keys are lost unless another host has them`
   )
 }

@@ -101,7 +101,7 @@ function addressFindings({ address_space_left_bytes: left }: MachineFacts): Find
 function kernelFindings({ kernel: { waiting_connections_max: waiting, commit_left_bytes: left } }: MachineFacts): Finding[] {
   const findings: Finding[] = []
   if (left !== null && left < threadBytes) {
-    const what = `the kernel lets programs allocate only ${bytesText(Math.max(0, left))} more (vm.overcommit_memory is 2)`
+    const what = `the kernel allows only ${bytesText(Math.max(0, left))} more memory to be allocated (vm.overcommit_memory is 2)`
     findings.push(...found('kernel', what, { setting: 'overcommit_memory' }))
   }
   if (waiting !== null && waiting < waitingConnectionsMin) {

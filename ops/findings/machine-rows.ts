@@ -84,7 +84,7 @@ export const machineRows = {
     severity: 'warning',
     mayRefuse: false,
     cause: 'a data transfer waits up to a minute for the table to be divided, and after that both compete for the disk',
-    remedy: 'wait; if the division makes no progress, check the disk and the log of that host'
+    remedy: 'wait; if dividing the table makes no progress, check the disk and the log of that host'
   }),
   parts_lost: checkRow({
     severity: 'problem',
@@ -109,7 +109,7 @@ export const machineRows = {
     mayRefuse: true,
     cause: 'new writes would be missing after the next restart',
     remedy:
-      'move the file back, or restart the host if it is only a lock file. If the only copy was deleted, take a backup before you stop the host; see docs/storage.md#files-that-change-while-in-use'
+      'move the file back. If only a lock file is affected, restart the host instead. If the only copy was deleted, take a backup before you stop the host; see docs/storage.md#files-that-change-while-in-use'
   }),
   table_stalled: checkRow({
     severity: 'problem',

@@ -67,7 +67,7 @@ export const reasonRows = {
       `${listed(full)} ${full.length === 1 ? 'has' : 'have'} ${inside ? 'free space only inside the table' : 'no disk space for new values'}, so ` +
       (partitions === 0 ? 'some writes may be refused' : `${partitions} of ${counted(of, 'partition')} refuse writes`),
     cause:
-      'a write needs a quorum of owners whose disks are below the high-water mark. It is also refused if the data of any one owner is far above that mark',
+      'a write needs a quorum of owners whose disks are below the high-water mark. A write is also refused if any owner’s data alone fills its disk far beyond that mark',
     knownCause: ({ inside }) => inside && 'the table reuses its free space, but little disk space is left for the commit log',
     remedy: ({ full, blocking, inside }, { hosts }) =>
       (inside && `make space for the commit log: enlarge the disk slightly, or shrink the files; see ${fullDiskPage}`) ??
@@ -242,7 +242,7 @@ export const reasonRows = {
     named: is,
     cause: 'partitions are moving between hosts',
     remedy: ({ phase }) =>
-      `nothing to do, unless it ${phase === undefined ? 'is waiting for a plan: in that case, stage its join and commit the plan' : 'stays in this state'}`
+      `no action is needed, unless it ${phase === undefined ? 'is waiting for a plan: in that case, stage its join and commit the plan' : 'stays in this state'}`
   }),
   /** `progress` is a sentence without its subject, which also says what the successor waits for. */
   host_replacing: reasonRow<{ replaces: string; progress: string }>({
@@ -252,7 +252,7 @@ export const reasonRows = {
     detail: ({ progress }) => progress,
     named: (host, detail) => `${host} ${detail}`,
     cause: 'it was started with --replaces, which names a host that is down',
-    remedy: 'nothing to do, unless it reports that it needs something'
+    remedy: 'no action is needed, unless it reports a problem'
   }),
   successor_refused: reasonRow<{ replaces: string; progress: string }>({
     severity: 'warning',

@@ -52,7 +52,8 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
   const level = oneOf('the parameter consistency', query['consistency'] ?? 'one', listingLevels)
   if (isFault(level)) return level
   for (const checked of [limit, reverse, strict, values, previews, encoding]) if (isFault(checked)) return checked
-  if (values === 'true' && previews === 'true') return fault('bad_request', 'both values and previews are true: choose one')
+  if (values === 'true' && previews === 'true')
+    return fault('bad_request', 'the parameters values and previews are both true: choose one')
   const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
   for (const [name, text = ''] of [
     ['prefix', prefix],

@@ -320,7 +320,7 @@ function expiryOf(given: unknown): number | undefined {
 function checkGrants(grants: readonly Grant[], view: RingView): void {
   const wire = wireOfAll(hostsOfAll(view))
   if (wire < wireOfSetsAndLocks && grants.some(({ bucket }) => bucket === lockBucket))
-    throw badRequest('some hosts run a release without locks: upgrade all hosts first')
+    throw badRequest('some hosts run a release that does not support locks: upgrade all hosts first')
   if (wire < wireOfJobs && grants.some(({ bucket }) => isPointerBucket(bucket)))
-    throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
+    throw badRequest('some hosts run a release that does not support jobs: upgrade all hosts first')
 }

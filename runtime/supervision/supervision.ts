@@ -64,7 +64,7 @@ export function actorsIn(spec: ChildSpec): ActorSpec[] {
 
 function check(spec: ChildSpec, path: string, names: Set<string>, taken: (name: string) => boolean, depth: number): void {
   if (typeof spec.name !== 'string' || !isToken(spec.name)) {
-    refuse(path, `the name ${JSON.stringify(spec.name)} is not valid: use 1 to 64 of A-Z a-z 0-9 _ -`)
+    refuse(path, `the name ${JSON.stringify(spec.name)} is not valid: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
   }
   if (names.has(spec.name) || taken(spec.name) || spec.name === askerName)
     refuse(path, `the name ${spec.name} is in use on this thread: choose another`)

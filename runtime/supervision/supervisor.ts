@@ -176,7 +176,10 @@ export class Supervisor implements Child, Parent {
     const type = restartTypeOf(child.spec)
     const isOrderly = reason === 'normal' || reason instanceof Shutdown
     if (type === 'permanent' || (type === 'transient' && !isOrderly)) {
-      this.#restart(child, reason === 'normal' ? new Error(`${child.name} ended, though it is permanent`) : reason)
+      this.#restart(
+        child,
+        reason === 'normal' ? new Error(`${child.name} ended unexpectedly (its restart type is permanent)`) : reason
+      )
     } else if (type === 'temporary' || !this.#own.has(child.spec)) this.#forget(child)
   }
 

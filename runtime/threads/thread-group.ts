@@ -74,7 +74,7 @@ export class ThreadGroup {
     // Handles threads that died while others were starting.
     for (const thread of this.#threads.values()) {
       if (thread.state === 'stopped')
-        this.#onEnd({ name: thread.name, life: 1, error: new Error('it ended during the start of its group') })
+        this.#onEnd({ name: thread.name, life: 1, error: new Error('it ended while its group was starting') })
     }
   }
 
@@ -119,7 +119,7 @@ export class ThreadGroup {
     if (type === 'temporary' || (type === 'transient' && end.error === undefined)) return
     const now = this.#options.clock.now()
     if (this.#window.record(now) === 'escalate') {
-      this.#giveUp(end.error ?? new Error(`the thread ${end.name} ended, though it is permanent`))
+      this.#giveUp(end.error ?? new Error(`the thread ${end.name} ended unexpectedly (its restart type is permanent)`))
       return
     }
     thread.awaitRestart()

@@ -132,7 +132,7 @@ export class WorkerHost {
   /** @param ended called when a running thread ends unexpectedly */
   constructor(spec: ThreadSpec, options: WorkerHostOptions, ended: (end: ThreadEnd) => void) {
     if (!isToken(spec.name))
-      throw new RangeError(`${JSON.stringify(spec.name)} is not a valid thread name: use 1 to 64 of A-Z a-z 0-9 _ -`)
+      throw new RangeError(`${JSON.stringify(spec.name)} is not a valid thread name: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
     this.spec = spec
     const { logLevel = 'info' } = spec
     this.#logLevel = typeof logLevel === 'string' ? new SharedLogLevel(logLevel) : logLevel
@@ -279,7 +279,8 @@ export class WorkerHost {
     if (error !== undefined) {
       this.#lastCrash = { at: new Date(this.#options.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
       this.#options.log.error({ thread: this.name, life, error: errorText(error), stack: error.stack ?? '' }, 'a thread ended')
-    } else if (before === 'running') this.#options.log.warn({ thread: this.name, life }, 'a thread ended by itself')
+    } else if (before === 'running')
+      this.#options.log.warn({ thread: this.name, life }, 'a thread ended without being told to stop')
     // A failed start and a stop are reported by their own promises.
     if (before === 'running') this.#ended({ name: this.name, life, error })
   }

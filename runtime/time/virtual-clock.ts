@@ -130,7 +130,7 @@ export class VirtualClock implements Clock {
   }
 
   schedule(delayMs: number, host: HostClock, run: () => void): Cancellable {
-    if (Number.isNaN(delayMs)) throw new RangeError('the delay is not a number: use milliseconds')
+    if (Number.isNaN(delayMs)) throw new RangeError('the delay is not a number: pass a number of milliseconds')
     const at = this.#now + Math.max(0, delayMs)
     const event = new Event(at, this.#sequence, host, run)
     this.#sequence += 1

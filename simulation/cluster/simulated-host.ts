@@ -66,7 +66,7 @@ export class SimulatedHost {
    * @throws {Error} an actor of its tree does not start, or the name is taken
    */
   thread<R = undefined>(name: string, options: ThreadOptions<R> = {}): ActorSystem<R> {
-    if (this.threads.has(name)) throw new Error(`${this.name} has a thread ${name} already`)
+    if (this.threads.has(name)) throw new Error(`${this.name} already has a thread named ${name}`)
     const { clock: time, network, random, watcher } = this.#world
     const address = threadAddressOf(this.name, name)
     const clock = time.host(this.name, this.#wallOffsetMs)

@@ -57,9 +57,7 @@ export function readRecording(bytes: Buffer): Recording {
     throw new UnusableRecording('it is not a recording: make one with carillon record')
   const found = bytes[mark.length]
   if (found !== version)
-    throw new UnusableRecording(
-      `it has version ${found} of the format, and this release reads ${version}: use the release that made it`
-    )
+    throw new UnusableRecording(`it has format version ${found}, but this release reads ${version}: use the release that made it`)
   const end = bytes.length - hashBytes
   const hash = createHash('sha256').update(bytes.subarray(0, end)).digest()
   if (!hash.equals(bytes.subarray(end))) throw new UnusableRecording('it is damaged or incomplete: its checksum is wrong')

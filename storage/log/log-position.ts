@@ -222,7 +222,7 @@ export class LogPosition {
     // Further step files do no harm without segments: a copy was laid over a host that had stopped cleanly.
     const fits = steps.includes(step) || (mayLag && steps.includes(step - 1))
     if (!fits || (steps.length > 1 && pending.length > 0))
-      return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
+      return `the table is at step ${step}, but the log is at ${steps.join(' and ') || 'none'}`
     if (hasLast && !isDone(last.name, this.#position)) {
       const file = segmentFile(last.name)
       const { entries, isCopy, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)

@@ -150,7 +150,7 @@ export async function segmentContent(
   }
   if (at < flushedBytes || (header !== undefined && intact.length === 0))
     damage.push(`${path}: damaged from byte ${at} to its end`)
-  else if (facts.isEnded === true && !hasEndMark) damage.push(`${path}: its end is missing, though segments follow it`)
+  else if (facts.isEnded === true && !hasEndMark) damage.push(`${path}: its end is missing, although later segments exist`)
   const tornTail = at < (intact.at(-1)?.end ?? 0) || (!hasEndMark && isBatchBegun(bytes, at))
   return {
     partitions,

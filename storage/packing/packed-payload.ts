@@ -60,9 +60,10 @@ export function unpack(
   allocate: (bytes: number) => Buffer = Buffer.allocUnsafe
 ): Buffer {
   const packed = asBuffer(bytes)
-  if (packed.length <= blockAt) throw new CorruptRecord(key, `it is packed into only ${packed.length} bytes`)
+  if (packed.length <= blockAt) throw new CorruptRecord(key, `its packed data is too short (${packed.length} bytes)`)
   const size = packed.readUInt32LE(sizeAt)
-  if (size > packedBytesMax) throw new CorruptRecord(key, `it claims ${size} bytes, over the limit of ${packedBytesMax}`)
+  if (size > packedBytesMax)
+    throw new CorruptRecord(key, `its declared length is ${size} bytes, over the limit of ${packedBytesMax}`)
   const stretches = stretchesOf(packed.readUInt32LE(0))
   if (stretches === undefined) throw new CorruptRecord(key, 'both copies of its dictionary are damaged')
   const payload = allocate(size)

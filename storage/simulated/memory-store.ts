@@ -201,7 +201,7 @@ export class MemoryStore implements RecordStore {
     }
     const why = isFull
       ? fault('storage_full', 'the simulated disk is full', { outcome: 'refused' })
-      : fault('storage_failed', 'the simulated disk fails', { outcome: 'refused' })
+      : fault('storage_failed', 'the simulated disk has failed', { outcome: 'refused' })
     for (const entry of entries) {
       const completion = entry.completion!
       entry.completion = undefined

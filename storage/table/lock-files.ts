@@ -30,7 +30,7 @@ export async function prepareLockFiles(files: readonly TableFile[]): Promise<voi
     hasWarned = true
     const why = (error as Error).message.trim().split('\n').at(-1)
     process.emitWarning(
-      `copy-on-write could not be turned off for ${files[0].lock} (${why}), so a full disk may kill this process: install e2fsprogs or free some space, then start again`,
+      `copy-on-write could not be turned off for ${files[0].lock} (${why}), so a full disk may kill this process: install e2fsprogs or free some space, then restart the host`,
       { code: 'CARILLON_COPY_ON_WRITE' }
     )
   }

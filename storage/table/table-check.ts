@@ -92,7 +92,7 @@ async function checkFiles(paths: readonly string[]): Promise<Map<number, string>
     if (broken === undefined) truncateSync(file.path, needed)
     // A damaged part is replaced, so that needs a proof.
     else if (!broken.isProof)
-      throw new Error(`${file.path} may be truncated, but ${broken.why}: start again, or ${refillOrRestore}`)
+      throw new Error(`${file.path} may be truncated, but ${broken.why}: restart the host, or ${refillOrRestore}`)
     else
       faults.set(
         index,

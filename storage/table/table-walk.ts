@@ -25,5 +25,5 @@ function damageOf(table: Table): string | undefined {
     if (/MDB_(?:CORRUPTED|PAGE_NOTFOUND)/.test(String(error))) return String(error)
     throw error
   }
-  return entriesOf(table) === pairs ? undefined : `the tree has ${pairs} pairs, but its root says ${entriesOf(table)}`
+  return entriesOf(table) === pairs ? undefined : `the tree has ${pairs} pairs, but its root declares ${entriesOf(table)}`
 }

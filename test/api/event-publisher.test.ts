@@ -59,7 +59,7 @@ t.test('event publisher: a query without valid buckets → 400 that says what to
   ]) {
     const answer = await client.request(countsSubject, { payload })
     t.equal(header(answer, 'Nats-Service-Error-Code'), '400', payload.slice(0, 40))
-    fits(t, JSON.parse(answer.payload.toString()), { code: 'bad_request', detail: /name the buckets/ })
+    fits(t, JSON.parse(answer.payload.toString()), { code: 'bad_request', detail: /send \{"buckets".* bucket names/ })
   }
   t.same(system.crashes(), [])
 })

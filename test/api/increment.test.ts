@@ -249,7 +249,7 @@ t.test('count over HTTP: alone and in a batch → the number and its ttl; anythi
       ['{"count":1,"count":2}', /give it once/],
       ['{"count":0.5}', /whole number/],
       ['{"count":9007199254740993}', /whole number/],
-      ['{"increment":1}', /only operation is/],
+      ['{"increment":1}', /the only operation that it supports is/],
       ['{"count":1}', /without a context/, { 'if-match': String(first.headers['etag']) }],
       ['{"count":1}', /without a context/, { 'carillon-context': String(first.headers['carillon-context']) }]
     ]

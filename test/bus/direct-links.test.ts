@@ -330,7 +330,7 @@ t.test('endpoint: wrong credentials, commands or subjects → refused with the r
   for (const [sent, reply] of [
     ['CONNECT {}\r\n', /-ERR 'Authorization Violation'/],
     ['CONNECT {"user":"host","pass":"guess"}\r\n', /-ERR 'Authorization Violation'/],
-    ['PUB carillon.a.b.data-0.~ 2\r\nhi\r\n', /-ERR '2 is not a number up to 0'/],
+    ['PUB carillon.a.b.data-0.~ 2\r\nhi\r\n', /-ERR '2 is not a number from 0 to 0'/],
     ['GET / HTTP/1.1\r\n\r\n', /-ERR 'Unknown Protocol Operation'/],
     [
       `${login}PUB carillon.a.c.data-0.~ 2\r\nhi\r\n`,

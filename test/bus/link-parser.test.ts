@@ -95,13 +95,13 @@ t.test('link parser: random bytes → commands or a LinkProtocolError', async ()
 t.test('link parser: a line or payload over its limit, a wrong length or an unknown command → LinkProtocolError', async t => {
   for (const [bytes, why] of [
     ['x'.repeat(limits.linkLineBytesMax + 1), /a line is over 4096 bytes/],
-    [`PUB a ${limits.linkPayloadBytesMax + 1}\r\n`, /not a number up to 1048576/],
+    [`PUB a ${limits.linkPayloadBytesMax + 1}\r\n`, /not a number from 0 to 1048576/],
     ['PUB a 1\r\nxyz\r\n', /does not end at its declared size/],
-    ['HPUB a 9 3\r\n', /9 is not a number up to 3/],
+    ['HPUB a 9 3\r\n', /9 is not a number from 0 to 3/],
     ['CONNECT 7\r\n', /takes a JSON object/],
     ['GET / HTTP/1.1\r\n', /Unknown Protocol Operation/]
   ] as const)
     throwsWith(t, () => parser().parser.take(Buffer.from(bytes)), { name: 'LinkProtocolError', message: why }, bytes.slice(0, 20))
   const unauthenticated = new LinkParser(new RecordedCommands())
-  t.throws(() => unauthenticated.take(Buffer.from('PUB a 1\r\n')), /not a number up to 0/, 'no payload before a login')
+  t.throws(() => unauthenticated.take(Buffer.from('PUB a 1\r\n')), /not a number from 0 to 0/, 'no payload before a login')
 })

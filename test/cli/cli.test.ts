@@ -179,7 +179,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['bench', '--op', 'put,post'], /Expected put, get, mixed/],
     [['bench', '--in-flight', '1,0'], /whole numbers from 1 to 16384/],
     [['bench', '--zipf', '4'], /a number from 0 to 3/],
-    [['remove'], /host is missing[^]*--datacenter NAME/],
+    [['remove'], /no host was specified[^]*--datacenter NAME/],
     [['remove', 'host-1', '--datacenter', 'dc2'], /--datacenter cannot be used with HOST/],
     [['remove', '--datacenter', 'dc2', '--wait'], /--datacenter cannot be used with HOST/],
     [['dev', '--hosts', '17'], /whole number from 1 to 16/],

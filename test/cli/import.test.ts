@@ -312,5 +312,5 @@ t.test('import --bucket: its first use comes after 100 MB → a file is read aga
     seen,
     Array.from({ length: 102 }, (_, at) => at + 1)
   )
-  await rejectsWith(t, ifBucketIsUsed(read, 'copy', false).next(), { message: /all pairs up to line 64 name another/ })
+  await rejectsWith(t, ifBucketIsUsed(read, 'copy', false).next(), { message: /all pairs up to line 64 name a different bucket/ })
 })

@@ -57,7 +57,7 @@ t.test(
     )
     for (const { job, request } of received)
       t.same([request.url, request.headers['idempotency-key'], request.headers.authorization], ['/secret', job.id, undefined])
-    t.match(printed, /attempt 1 of the job mail of 422 failed/)
+    t.match(printed, /attempt 1 of the job mail for the key 422 failed/)
     t.notMatch(printed, /secret/)
   }
 )
@@ -140,7 +140,7 @@ t.test('jobs forward: flags that do not fit → a usage error without the passwo
     [/no effect over HTTP/, url, '--subject', 'a'],
     [/without TLS/, url, '--to-ca', 'ca.pem'],
     [/cannot be used together/, to('http'), '--to-token-file', 'token'],
-    [/not the name of a job/, url, 'a b']
+    [/not a valid job name/, url, 'a b']
   ] as const) {
     const terminal = new TestTerminal()
     t.same([await run(terminal, 'jobs', 'forward', 'mail', '-b', 'orders', '--to', ...words), terminal.connections], [2, []])

@@ -43,7 +43,7 @@ t.test('configuration: autoscale.removes → only the highest host, unless a pro
   t.equal(read(given('by: event')).settings.autoscaleRemoves, 'highest')
   t.equal(read(given('by: event, removes: any')).settings.autoscaleRemoves, 'any')
   for (const by of ['kubernetes', 'local'])
-    fits(t, problemsOf(given(`by: ${by}, removes: any`)), [/autoscale\.removes.*highest if/])
+    fits(t, problemsOf(given(`by: ${by}, removes: any`)), [/autoscale\.removes.*`highest` if/])
 })
 
 t.test('configuration: healToTwo while healing is off → a warning', async t => {

@@ -113,7 +113,7 @@ t.test(
 
     site.once('request', () => clock.advance(10_000))
     t.equal((await ready(ways, '', { replaces: 'once', clock })).version, '2.10.7')
-    fits(t, messages.splice(0), [/^Installing/, 'release failed: it took over 10 s', outdated])
+    fits(t, messages.splice(0), [/^Installing/, 'release failed: it took longer than 10 s', outdated])
     await ready([unwanted], '', { replaces: 'once' })
     fits(t, messages.splice(0), [outdated])
 

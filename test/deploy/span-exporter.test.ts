@@ -64,7 +64,7 @@ t.test(
       exporter.add(span(number))
       if (number % limits.spansWaitingMax === 0) await pass(limits.spansIntervalMs)
     }
-    t.same(lines, ['the trace receiver does not accept spans: they are dropped'])
+    t.same(lines, ['spans cannot be delivered to the trace receiver, so they are dropped'])
     isAway = false
     await pass(limits.spansPauseMs)
     t.same(lines.slice(1), ['the trace receiver accepts spans again'])
@@ -106,7 +106,7 @@ t.test('span exporter: the receiver rejects 2 spans of each batch → they count
     await pass(limits.spansIntervalMs + 1)
   }
   t.strictSame([count('spans_exported_total'), count('spans_dropped_total')], [3, 3])
-  t.same(lines, ['the trace receiver rejects spans: they are dropped'])
+  t.same(lines, ['the trace receiver is rejecting spans, so they are dropped'])
 })
 
 t.test('trace receiver: a whole URL, and replies of status 200 → used as it is; only a count above 0 is a rejection', async t => {

@@ -484,7 +484,7 @@ t.test('an invalid operation → a fault that says what is expected', async t =>
     ['map', '{"increment": {"a": 1, "\\u0061" : 2}}', /"a" is given twice/],
     ['flag', '{"set": 1}', /expected true or false/],
     ['map', '{"increment": 1}', /"increment" is 1, not an object with fields/],
-    ['map', '{"remove": [1]}', /"remove" has 1: expected names of fields/],
+    ['map', '{"remove": [1]}', /"remove" contains 1: expected only field names/],
     ['register', `{"set": ${'['.repeat(80)}${']'.repeat(80)}}`, /nested more than 64 levels deep/]
   ]
   for (const [type, body, expected] of wrong) {

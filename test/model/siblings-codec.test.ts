@@ -138,7 +138,7 @@ t.test('siblings: damaged or arbitrary bytes → MalformedBytes, or siblings tha
 
 t.test('siblings: an impossible count → refused before anything is allocated', async t => {
   throwsWith(t, () => decodeSiblings(new Uint8Array([1, 9, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 0])), {
-    message: /entries are more than fit/
+    message: /entries do not fit in the remaining data/
   })
 })
 

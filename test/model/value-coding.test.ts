@@ -137,8 +137,8 @@ t.test('a compressed value of arbitrary bytes → MalformedValue, or a value wit
 t.test('a decompression bomb: 64 MB in 64 KB, any claimed length → refused before it is decompressed', async t => {
   const bomb = deflateRawSync(Buffer.alloc(64 * 1024 * 1024), { level: 9 })
   for (const [claimed, why] of [
-    [64 * 1024 * 1024, /it claims 67108864 bytes, over the limit of 524288/],
-    [2 ** 53 - 1, /it claims/],
+    [64 * 1024 * 1024, /its declared length is 67108864 bytes, over the limit of 524288/],
+    [2 ** 53 - 1, /its declared length/],
     [limits.pairBytesCeiling, /cannot be read/],
     [0, /cannot be read/]
   ] as const) {

@@ -281,7 +281,7 @@ t.test('spawn and ref: a bad name, a failed start, the wrong root → an error t
   // @ts-expect-error the behaviour needs args
   t.throws(() => system.spawn('b', failing), /b did not start/)
   for (const path of ['', 'a..b', 'a.b.c.d']) t.throws(() => system.ref(path), /is not the path of an actor/)
-  t.throws(() => awaiting(() => ({})).system.spawn('b', server), /the root supervisor is rest-for-one/)
+  t.throws(() => awaiting(() => ({})).system.spawn('b', server), /the root supervisor has the strategy rest-for-one/)
   await clock.until(system.stop())
   t.throws(() => system.spawn('b', server), /is not running/)
 })

@@ -210,7 +210,7 @@ t.test(
     const info = { host: 'a', release: '9', began: '', seconds: 1, ended: '' }
     const later = Buffer.concat(recordingParts(info, []))
     later[18] = 2
-    fits(t, await replay(later), { status: 1, err: /version 2 of the format/ })
+    fits(t, await replay(later), { status: 1, err: /format version 2/ })
   }
 )
 

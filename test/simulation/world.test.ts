@@ -74,7 +74,7 @@ t.test('simulation: one thread of a host ends → the other one continues', asyn
   simulation.run(200)
   t.same(entries, ['started 1 at 0'])
   t.same(others, ['started 1 at 0', 'alarm at 100'])
-  t.throws(() => simulation.host('a').thread('other'), /has a thread other already/)
+  t.throws(() => simulation.host('a').thread('other'), /already has a thread named other/)
 })
 
 t.test(

@@ -364,7 +364,7 @@ for (const end of ['kill -INT $$', 'kill -TERM $$', 'exit 1', 'kill -BUS $$'])
     const program = join(rig.harness.directory, 'node')
     writeFileSync(program, `#!/bin/sh\nulimit -c 0\n${end}`, { mode: 0o700 })
     t.intercept(process, 'execPath', { value: program })
-    await t.rejects(rig.open(), /002.mdb may be truncated, but its check ended with .*: start again/)
+    await t.rejects(rig.open(), /002.mdb may be truncated, but its check ended with .*: restart the host/)
     t.same([rig.losses.told, statSync(rig.pathOf(2)).size], [[], 5 * 4_096])
   })
 

@@ -37,7 +37,7 @@ export function roomFault(
   const answered = owners.length - full.length
   if (full.length > 0 && answered < needed) {
     const detail =
-      `too few owners of the key have free space for new values: ${answered} of ${owners.length}, with ${needed} needed. These hosts are above the ` +
+      `too few owners of the key have free space for new values: ${answered} of ${owners.length}, but the write needs ${needed}. These hosts are above the ` +
       `high-water mark of their disks (storage.highWater): ${named(full)}. ` +
       (outageAdvice(state.ring!.view) ?? 'Free space there, delete keys, or add hosts')
     return fault('storage_full', detail, { needed, answered, outcome: 'refused' })

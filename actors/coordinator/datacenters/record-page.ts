@@ -50,7 +50,7 @@ export function unpack({ records, isDeflated }: RecordPage): KeyedRecord[] {
   const reader = new Reader().open(isDeflated ? inflateRawSync(records, { maxOutputLength: inflatedBytesMax }) : records)
   const list: KeyedRecord[] = []
   do {
-    if (list.length === limits.replicationPageKeysMax) reader.fail(`a page has over ${list.length} records`)
+    if (list.length === limits.replicationPageKeysMax) reader.fail(`a page has more than ${list.length} records`)
     list.push({ key: reader.latin1() as Key, siblings: reader.bytes() })
   } while (reader.remaining > 0)
   return list

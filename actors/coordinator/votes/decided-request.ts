@@ -120,11 +120,12 @@ function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean,
     return fault('key_exists', 'the key already exists: use PUT with If-Match to replace what you have read', figures)
   if (isOutdated) {
     const detail =
-      'the key has changed since this context, and a consistent bucket does not keep concurrent values: read it again'
+      'the key has changed since this context was read, and a consistent bucket does not keep concurrent values: read it again'
     return fault('precondition_failed', detail, figures)
   }
   if (request.ifMatch === '' || (etag !== undefined && (request.ifMatch === '*' || request.ifMatch === etag))) return undefined
-  const detail = etag === undefined ? 'the key does not exist' : `the key has changed, its ETag is now "${etag}": read it again`
+  const detail =
+    etag === undefined ? 'the key does not exist' : `the key has changed, and its ETag is now "${etag}": read it again`
   return fault('precondition_failed', detail, figures)
 }
 

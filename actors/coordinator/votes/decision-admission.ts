@@ -77,7 +77,7 @@ function misuseOf(
   state: CoordinatorState
 ): string | undefined {
   if (request.kind === 'put' && request.contentType === mutationType && !isCount)
-    return 'holds consistent values, whose only operation is {"count": n}: put the whole value, with If-Match to be sure that it has not changed'
+    return 'is consistent, so the only operation that it supports is {"count": n}: put the whole value instead, with If-Match to detect concurrent changes'
   if (home !== undefined && home !== state.ring?.self?.dc)
     return `is consistent, and is managed by the hosts of datacenter ${home}: send the request there`
   return request.kind !== 'get' && request.options.level === 'each_quorum' && state.senders.others.length > 0

@@ -28,7 +28,7 @@ function votesFault(needed: number, answered: number, { present: n, replicas }: 
 
 export const overtaken = fault(
   'unavailable',
-  'another host has changed the key at the same time, perhaps after this change: read the key before you try again'
+  'another host changed the key at the same time, so this change may or may not have been applied: read the key before you try again'
 )
 export const movedAway = fault(
   'unavailable',

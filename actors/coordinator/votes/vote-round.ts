@@ -154,7 +154,7 @@ export class VoteRound implements RequestInFlight {
   #outvoted(slot: number, round: number, nowMs: number): void {
     this.#isOutvoted = true
     this.heardOf = Math.max(this.heardOf, round)
-    this.slots.failed(slot, nowMs, 'it has seen a higher round')
+    this.slots.failed(slot, nowMs, 'it has seen a later voting round')
   }
 
   #abstained(slot: number, nowMs: number): void {

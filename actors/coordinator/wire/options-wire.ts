@@ -11,7 +11,7 @@ export const durabilities: readonly Durability[] = ['committed', 'flushed']
 export const noReplyTo = undefined as unknown as Ref<Message>
 
 export function at<T>(list: readonly T[], index: number, reader: Reader): T {
-  if (index >= list.length) reader.fail(`choice ${index} is out of range, there are ${list.length}`)
+  if (index >= list.length) reader.fail(`choice ${index} is out of range (there are ${list.length} choices)`)
   return list[index] as T
 }
 

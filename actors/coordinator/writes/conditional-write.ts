@@ -219,11 +219,11 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
   const { type } = properties
   const isMutation = request.contentType === mutationType
   if (!isMergeable(type)) {
-    const detail = `the bucket ${bucket} holds plain values, whose only operation is {"count": n}: put the whole value, or use a bucket of another type`
+    const detail = `the bucket ${bucket} holds plain values, so the only operation that it supports is {"count": n}: put the whole value, or use a bucket of another type`
     return fault('bad_request', detail)
   }
   if (request.ifMatch !== '' || (isMutation && isConditional(request))) {
-    const detail = `the bucket ${bucket} holds values of type ${type}, which merge: leave out the condition`
+    const detail = `the bucket ${bucket} holds values of type ${type}, which are merged automatically: leave out the condition`
     return fault('bad_request', detail)
   }
   if (request.mode === 'touch') return { type, id: undefined, steps: [] }
@@ -232,7 +232,7 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
 
 const ownersAway = fault(
   'quorum_unavailable',
-  'the request depends on what the key holds, but none of its owners answered: try again when one is back',
+  'the request depends on the current value of the key, but none of its owners answered: try again when one is back',
   { needed: 1, answered: 0 }
 )
 
@@ -254,7 +254,7 @@ export function unmetCondition(request: PutRequest | DeleteRequest, exists: bool
   if (request.kind === 'put' && request.mode === 'create' && exists)
     return fault('key_exists', 'the key already exists: use PUT with its context to replace it', figures)
   if (request.ifMatch === '' || (exists && (request.ifMatch === '*' || request.ifMatch === present))) return undefined
-  const detail = exists ? `the key has changed, its ETag is now "${present}": read it again` : 'the key does not exist'
+  const detail = exists ? `the key has changed, and its ETag is now "${present}": read it again` : 'the key does not exist'
   return fault('precondition_failed', detail, figures)
 }
 

@@ -75,7 +75,7 @@ const closed = fault('unavailable', 'this host no longer serves the group: ask a
 /** Its code is not `unavailable`, since a host that has relayed the request would then take the group over. */
 const outdated = fault(
   'overloaded',
-  'a later request from the same group member has replaced this one: if you sent none, try again in a moment'
+  'a later request from the same group member has replaced this one: if you did not send another request, try again in a moment'
 )
 const crowded = fault(
   'overloaded',

@@ -88,7 +88,7 @@ export class ExchangeMoves {
       return { last: after, keys: 0 }
     }
     const reply = yield* this.#messenger.ask(source, { kind: 'fetch-records-page', partition: tree.partition, n: tree.n, after })
-    if (reply.kind !== 'records') throw new Error(`${reply.kind} is no reply to fetch-records-page`)
+    if (reply.kind !== 'records') throw new Error(`unexpected reply to fetch-records-page: ${reply.kind}`)
     yield* this.#merge(otherOf(source), reply.records, [tree])
     return { last: reply.next, keys: reply.records[0]?.pairs.length ?? 0 }
   }
@@ -108,7 +108,7 @@ export class ExchangeMoves {
     })
     const asks = batch.map(({ tree, hashes }): NodesAsk => [tree.partition, tree.n, encodeWords(hashes)])
     const reply = yield* this.#messenger.ask(side, { kind: 'fetch-records', asks, ...scope })
-    if (reply.kind !== 'records') throw new Error(`${reply.kind} is no reply to fetch-records`)
+    if (reply.kind !== 'records') throw new Error(`unexpected reply to fetch-records: ${reply.kind}`)
     for (const [at, { tree, hashes }] of batch.entries()) {
       const taken = reply.taken[at] ?? 0
       queue.set(tree, queue.get(tree)!.slice(taken))
@@ -133,7 +133,7 @@ export class ExchangeMoves {
   ): Steps<readonly NodesAsk[] | undefined> {
     if (records.length === 0) return undefined
     const reply = yield* this.#messenger.ask(side, { kind: 'push-records', records, ...(asksBack && { asksBack }) })
-    if (reply.kind !== 'records-pushed') throw new Error(`${reply.kind} is no reply to push-records`)
+    if (reply.kind !== 'records-pushed') throw new Error(`unexpected reply to push-records: ${reply.kind}`)
     this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
     if (reply.isFull === true) this.#full.add(side)
     if (reply.hasDeclined === true) this.#declining.add(side)

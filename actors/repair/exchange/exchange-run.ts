@@ -167,7 +167,7 @@ export class ExchangeRun {
       partitions: peer.dc === self.dc && shares.length === this.#shares.length ? undefined : encodeWords(meant)
     })
     if (reply.kind !== 'roots-same' && reply.kind !== 'roots-differ')
-      throw new Error(`${reply.kind} is no reply to compare-roots`)
+      throw new Error(`unexpected reply to compare-roots: ${reply.kind}`)
     const own = byName(ours)
     const theirs = reply.kind === 'roots-same' ? own : byName(decodeRoots(reply.roots))
     const doubted = new Set(reply.doubted && decodeWords(reply.doubted))

@@ -137,7 +137,7 @@ function* ask<K extends 'scrub-mark' | 'scrubbed'>(
     yield* state.task.pause(Math.max(0, askedMs + pageMs - context.now()))
   }
   state.figures.skipped++
-  context.log.warn({ job: state.args.job, partition }, 'a partition does not answer: skipping it until the next pass')
+  context.log.warn({ job: state.args.job, partition }, 'a partition is not responding: skipping it until the next pass')
   return undefined
 }
 

@@ -272,10 +272,11 @@ export class VnodeFloors {
       if (kept !== undefined) this.#learn(purgesUnder(kept.vector, kept.purges))
       // An empty floor was about to be erased, see `VnodeStrays`.
       if (kept !== undefined && kept.vector.length > 0) this.#keep(kept)
-      else if (kept === undefined) context.log.error({ partition: this.#partition }, 'skipping a floor of an unknown format')
+      else if (kept === undefined)
+        context.log.error({ partition: this.#partition }, 'skipping a tombstone purge marker that has an unknown format')
     }
     if (corrupt.length > 0)
-      context.log.error({ partition: this.#partition }, 'a copy of a floor is damaged: using the other copy')
+      context.log.error({ partition: this.#partition }, 'a copy of a tombstone purge marker is damaged: using the other copy')
   }
 
   #learn(purges: Purges): void {
@@ -404,12 +405,18 @@ export class VnodeFloors {
   }
 }
 
-const outdated = fault('unavailable', 'another floor round or a restart has replaced this one: start over', {
+const outdated = fault(
+  'unavailable',
+  'this round of tombstone purging was superseded by another round or a restart: start over',
+  {
+    outcome: 'refused'
+  }
+)
+const unflushed = fault('unavailable', 'an earlier tombstone purge marker has not been flushed yet: start over', {
   outcome: 'refused'
 })
-const unflushed = fault('unavailable', 'an earlier floor is not flushed yet: start over', { outcome: 'refused' })
-const unnoted = fault('unavailable', 'the store has refused the note of a purge: try again', { outcome: 'refused' })
-const changed = fault('unavailable', 'a record arrived or was lost that the floor does not allow for: start over', {
+const unnoted = fault('unavailable', 'the purge could not be recorded on disk: try again', { outcome: 'refused' })
+const changed = fault('unavailable', 'a record arrived or was lost during this round of tombstone purging: start over', {
   outcome: 'refused'
 })
 const ignoreOutcome = (): void => {}

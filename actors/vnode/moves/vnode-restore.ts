@@ -93,4 +93,6 @@ export function openRestores(store: RecordStore, partition: number): Obstacle[] 
   )
 }
 
-const badId = fault('bad_request', 'the restore id is invalid: use 1 to 64 characters of A-Z a-z 0-9 _ -', { outcome: 'refused' })
+const badId = fault('bad_request', 'the restore id is invalid: use 1 to 64 characters from A-Z a-z 0-9 _ -', {
+  outcome: 'refused'
+})

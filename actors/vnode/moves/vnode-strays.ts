@@ -171,7 +171,7 @@ function revisionIn({ resources }: VnodeContext): string {
   return resources.shared.ring.news?.view.revision ?? ''
 }
 
-const floorBeingWritten = fault('unavailable', 'a floor of the partition is being written: try again later', {
+const floorBeingWritten = fault('unavailable', 'a tombstone purge marker of the partition is being written: try again later', {
   outcome: 'refused'
 })
 const interrupted = fault(

@@ -175,7 +175,7 @@ export class VnodeTakeover {
   #pageOf({ after = systemKeysEnd, upTo, pairs }: Take, { resources }: VnodeContext): Compared {
     const end = upTo === undefined ? undefined : (`${upTo}\0` as Key)
     const { pairs: stored, corrupt, next } = resources.store.scan(this.#partition, after, ownKeysMax, end)
-    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'a scan found it')
+    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'the damage was found during a scan')
     const own = { records: new Map(stored.map(({ key, record }) => [key, record])), upTo: next ?? upTo }
     return { own, pairs: pairs.filter(({ key }) => key > after && (own.upTo === undefined || key <= own.upTo)) }
   }
@@ -183,7 +183,7 @@ export class VnodeTakeover {
   /** If both vnodes have the same records, the first stands for all of them: once it is flushed, the others are too. */
   #firstRecord({ resources }: VnodeContext): Compared {
     const { pairs, corrupt } = resources.store.scan(this.#partition, systemKeysEnd, 1)
-    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'a scan found it')
+    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'the damage was found during a scan')
     return {
       own: { records: new Map(pairs.map(({ key, record }) => [key, record])), upTo: undefined },
       pairs: pairs.map(({ key, record }) => ({ key, siblings: record, digest: digestOf(record) }))

@@ -128,7 +128,7 @@ export class VnodeRepair {
 
   /** A scan has found damaged records. */
   foundAll(keys: readonly Key[], context: VnodeContext): void {
-    for (const key of keys) this.found(new CorruptRecord(key, 'a scan found it'), context)
+    for (const key of keys) this.found(new CorruptRecord(key, 'the damage was found during a scan'), context)
   }
 
   #remind(context: VnodeContext): void {

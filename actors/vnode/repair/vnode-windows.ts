@@ -56,7 +56,10 @@ const windowsMax = 16
 const keptMs = 60_000
 /** A window that is not full by then is compared as far as it is read, so no request depends on the speed of the disk. */
 const fillMs = 2_000
-export const noWindow = fault('unavailable', 'the window of this exchange was dropped: read it again')
+export const noWindow = fault(
+  'unavailable',
+  'the key range that this exchange was comparing is no longer in memory: read it again'
+)
 
 /**
  * The windows that exchanges have open in one partition. Each write updates them, so they always show what the store holds. A window

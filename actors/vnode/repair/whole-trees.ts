@@ -26,9 +26,13 @@ const listingsKept = 16
 /** How long to keep listed keys and deep levels after their last use. */
 const keptMs = 30_000
 const tooManyWaiters = fault('overloaded', 'too many requests are waiting for this tree: try again later', { limit: waitersMax })
-const tooManyKeys = fault('overloaded', `the nodes hold more than ${limits.treeListMax} keys: ask for fewer nodes`, {
-  limit: limits.treeListMax
-})
+const tooManyKeys = fault(
+  'overloaded',
+  `the requested tree nodes hold more than ${limits.treeListMax} keys: ask for fewer nodes`,
+  {
+    limit: limits.treeListMax
+  }
+)
 
 /**
  * Serves exchanges and backups of releases up to 0.4.0, which know no windows. They descend the tree of a whole partition. Its

@@ -39,10 +39,10 @@ export function updateFault(
   if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
   const known = merge(decodeSiblingsOrEmpty(before ?? nothing), message.update?.known ?? emptySiblings)
   if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
-  if (size > limit) return pairTooLarge(size, limit, 'key and value would be', 'remove something')
+  if (size > limit) return pairTooLarge(size, limit, 'key and value would be', 'remove some of its content')
   const detail =
     `the value with its versions would be ${recordBytes} bytes, over the limit of ${limits.keyRecordBytesMax}: ` +
-    'remove something, or use several keys'
+    'remove some of its content, or use several keys'
   return fault('too_large', detail, { limit: limits.keyRecordBytesMax, size: recordBytes, outcome: 'refused' })
 }
 

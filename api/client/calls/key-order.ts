@@ -214,7 +214,7 @@ export class KeyOrder {
     const size = this.waiting - this.#batched
     const limit = this.#waitingBytes < limits.clientCallBytesMax ? this.#waitingMax : limits.clientRequestsMax
     if (size < limit) return undefined
-    const detail = `${size} operations are waiting for others on their keys, over the limit of ${limit}: wait for some to complete`
+    const detail = `${size} operations are waiting for earlier operations on the same keys, over the limit of ${limit}: wait for some to complete`
     return fault('overloaded', detail, { limit, size })
   }
 
@@ -360,7 +360,7 @@ export class KeyOrder {
     }
     if (this.#hasWarned) return
     this.#hasWarned = true
-    const text = `an update or merge function took over ${this.#timeoutMs} ms, so later calls on its key were allowed to run first`
+    const text = `an update or merge function took longer than ${this.#timeoutMs} ms, so later calls on its key were allowed to run first`
     process.emitWarning(`${text}: do slow work outside it, or raise the client's timeoutMs`, { code: 'CARILLON_SLOW_FUNCTION' })
   }
 

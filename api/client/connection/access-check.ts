@@ -71,7 +71,7 @@ export async function missingRing(
   if ((await ask(connection, ring)) !== 'unheard') return undefined
   if (hasHost) return fault('forbidden', `${ring} does not reach the hosts: ${importsText(settings)}`)
   if (awaitsHost) return undefined
-  const unheard = fault('unavailable', `nothing listens on ${ring}: start a host or, ${importsText(settings)}`)
+  const unheard = fault('unavailable', `nothing is listening on ${ring}: start a host or, ${importsText(settings)}`)
   return withOtherCluster(unheard, connection, cluster)
 }
 

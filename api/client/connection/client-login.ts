@@ -19,7 +19,7 @@ export function clientLogin(options: LoginOptions, cluster: string): NatsLogin {
   if (inboxPrefix === usual) return login
   if (userOf(login.user, login.password) !== undefined) throw bad('inboxPrefix', inboxPrefix, `${usual}, the inbox of this user`)
   if (typeof inboxPrefix !== 'string' || !isInboxPrefix(inboxPrefix) || replySubject(cluster, inboxPrefix) === '') {
-    const expected = `up to ${inboxPrefixCharactersMax} of A-Z a-z 0-9 _ - with single dots between them, not beginning with ${cluster}`
+    const expected = `up to ${inboxPrefixCharactersMax} characters from A-Z a-z 0-9 _ - with single dots between them, not beginning with ${cluster}`
     throw bad('inboxPrefix', inboxPrefix, expected)
   }
   return { ...login, inboxPrefix }
@@ -33,7 +33,7 @@ function givenLogin(options: LoginOptions): NatsLogin {
   const user = secret('user', options.user)
   const password = secret('password', options.password)
   if (token !== undefined && (user !== undefined || password !== undefined))
-    throw badRequest('token and user or password cannot be used together: pass only one')
+    throw badRequest('token cannot be used together with user or password: pass either a token, or a user and password')
   if ((user === undefined) !== (password === undefined))
     throw badRequest('user and password must be used together: pass both or neither')
   if (authenticator !== undefined && [authenticator].flat().some(each => typeof each !== 'function'))

@@ -69,7 +69,7 @@ function following(fixed: TlsMaterial, files: Files): TlsMaterial {
   let latest = withFiles(fixed, files)
   const [flaw] = flawsOf(latest)
   // It may still work, such as with a server that asks for no certificate.
-  if (flaw !== undefined) warnOfCertificate(`the client may be unable to connect, since ${unusableText(files, flaw)}`)
+  if (flaw !== undefined) warnOfCertificate(`the client may be unable to connect, because ${unusableText(files, flaw)}`)
   let readMs = performance.now()
   let hasWarned = false
   const current = (): TlsMaterial => {
@@ -78,7 +78,7 @@ function following(fixed: TlsMaterial, files: Files): TlsMaterial {
       latest = renewed(latest, files)
       hasWarned = false
     } catch (error) {
-      if (!hasWarned) warnOfCertificate(`the client keeps its previous certificates, since ${(error as Error).message}`)
+      if (!hasWarned) warnOfCertificate(`the client keeps its previous certificates, because ${(error as Error).message}`)
       hasWarned = true
     }
     readMs = performance.now()

@@ -238,7 +238,7 @@ function requestError(error: unknown, subject: string): StoreError {
   if (error instanceof StoreError) return error
   if (is(error, errors.TimeoutError)) return errorOf(fault('timeout', `there was no answer on ${subject} in time`))
   if (isUnheard(error)) {
-    const detail = `nothing listens on ${subject}: check that a host of this cluster is up, and that these credentials may use it`
+    const detail = `nothing is listening on ${subject}: check that a host of this cluster is up, and that these credentials may use it`
     return Object.assign(errorOf(fault('unavailable', detail)), { cause: new errors.NoRespondersError(subject) })
   }
   if (isDenied(error)) return errorOf(fault('forbidden', `these credentials may not use ${subject}`))

@@ -353,20 +353,21 @@ function checkOptions(options: ChangesOptions): void {
   checkNames(options, ['since', 'prefix', 'group', 'start', 'handlerTimeoutMs', 'onGap', 'onCurrent', 'signal'])
   signalOf(options)
   const { since = '', prefix = '', group, start, handlerTimeoutMs, onGap, onCurrent } = options
-  if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
+  if (typeof since !== 'string') throw badRequest('the option since is not a string: pass the position of a change, or "first"')
   if (since.length > positionCharactersMax)
     throw badRequest(
-      `since has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
+      `the option since has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
     )
   if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
     throw badRequest(`prefix must be a string of at most ${limits.keyBytesMax} bytes`)
   for (const callback of [onGap, onCurrent])
     if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent must be functions')
   if (group !== undefined && (typeof group !== 'string' || !isToken(group)))
-    throw badRequest('group must be 1 to 64 of A-Z a-z 0-9 _ -')
-  if (start !== undefined && start !== 'now' && start !== sinceFirst) throw bad('start', start, 'now or first')
+    throw badRequest('group must be 1 to 64 characters from A-Z a-z 0-9 _ -')
+  if (start !== undefined && start !== 'now' && start !== sinceFirst) throw bad('start', start, '"now" or "first"')
   if (handlerTimeoutMs !== undefined) wholeNumber('handlerTimeoutMs', handlerTimeoutMs, 1, handlerTimeoutMsMax)
-  if (group === undefined && start !== undefined) throw badRequest('start applies only to a new group: add group, or use since')
+  if (group === undefined && start !== undefined)
+    throw badRequest('the option start applies only to a new group: add the option group, or use the option since')
   if (group === undefined && handlerTimeoutMs !== undefined)
-    throw badRequest('handlerTimeoutMs applies only to a group: add group, or leave it out')
+    throw badRequest('handlerTimeoutMs applies only to a group: add the option group, or leave it out')
 }

@@ -53,7 +53,7 @@ export class MergeCalls {
 
 export function checkSource(source: unknown): void {
   if (typeof source !== 'function' && !(source instanceof URL))
-    throw badRequest('merge is neither a function nor the URL of a module whose default export is one')
+    throw badRequest('merge must be a function, or the URL of a module whose default export is a function')
 }
 
 async function callWithTimeout(merge: MergeFunction<unknown>, values: readonly unknown[], timeoutMs: number): Promise<unknown> {

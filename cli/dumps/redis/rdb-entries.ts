@@ -90,7 +90,7 @@ export async function* rdbEntries(chunks: AsyncIterable<Uint8Array>): AsyncGener
 
 function headerOf(header: Buffer): { version: number; isValkey: boolean } {
   const [, name, digits] = /^(REDIS|VALKEY)([0-9]{3,4})$/.exec(header.toString('latin1')) ?? []
-  if (name === undefined) throw new UnreadableForm('it does not begin like a Redis dump')
+  if (name === undefined) throw new UnreadableForm('it does not have the header of a Redis dump')
   return { version: Number(digits), isValkey: name === 'VALKEY' }
 }
 

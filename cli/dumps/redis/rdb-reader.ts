@@ -52,7 +52,7 @@ export class RdbReader {
     if (first < 0x80) return ((first & 0x3f) << 8) | (await this.bytes.byte())
     if (first === 0x80) return (await this.bytes.take(4)).readUInt32BE()
     if (first === 0x81) return Number((await this.bytes.take(8)).readBigUInt64BE())
-    throw new DamagedDump(`a length is not valid, before byte ${this.bytes.position}: make a new dump`)
+    throw new DamagedDump(`there is an invalid length before byte ${this.bytes.position}: make a new dump`)
   }
 }
 

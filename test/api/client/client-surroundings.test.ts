@@ -47,7 +47,7 @@ t.test('client: no host takes admin requests yet → one waits and arrives once,
   const aborted = rejectsWith(t, client.admin('bucket-set', { bucket: 'aborted' }, 60_000, abort.signal), { name: 'AbortError' })
   await rejectsWith(t, client.admin('bucket-set', { bucket: 'late' }, 1_000), {
     code: 'unavailable',
-    message: /^nothing listens/
+    message: /^nothing is listening/
   })
   abort.abort()
   const door = await connectToNats({ servers: server.url, user: server.door.user, pass: server.door.password })

@@ -69,7 +69,7 @@ t.test('NATS door: replies lack what the session has written → it is read agai
   t.equal(code(await client.request('carillon.kv.get.b.k')), '404', 'without a session, the stale reply is returned')
   const failed = await client.request('carillon.kv.get.b.k', { headers })
   t.equal(code(failed), '503')
-  fits(t, JSON.parse(failed.payload.toString()), { code: 'quorum_unavailable', detail: /this session has written/ })
+  fits(t, JSON.parse(failed.payload.toString()), { code: 'quorum_unavailable', detail: /this session has already written/ })
 })
 
 t.test('NATS door: a host is dead → reads go to another owner; writes do, too, or fail as indeterminate', async t => {

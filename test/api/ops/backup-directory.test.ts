@@ -17,7 +17,7 @@ t.test('backup directory: the path is a file, or below one → refused, with the
   const folder = t.testdir({ file: 'text' })
   for (const path of [join(folder, 'file'), join(folder, 'file', 'below')])
     await rejectsWith(t, new BackupDirectory(path).prepare(), {
-      message: `${path} is a file, or its path goes through a file: specify a directory, which is created if it does not exist`
+      message: `${path} or one of its parents is a file: specify a directory, which is created if it does not exist`
     })
   const fresh = new BackupDirectory(join(folder, 'new', 'deep'))
   await fresh.prepare()

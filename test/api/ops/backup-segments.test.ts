@@ -116,7 +116,7 @@ t.test('segment: random bytes → an error, within bounded memory', async t => {
   const huge = Buffer.from(intact)
   huge.writeUInt32LE(0x7fff_ffff, 20)
   writeFileSync(path, huge)
-  await t.rejects(read(path), /entry 1 claims 2147483647 bytes/)
+  await t.rejects(read(path), /entry 1 has a declared length of 2147483647 bytes/)
   const later = Buffer.from(intact)
   later[6] = 2
   writeFileSync(path, later)

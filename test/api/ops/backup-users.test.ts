@@ -68,6 +68,6 @@ t.test('users: a grant for pointers, and a host of a release without jobs → ne
   to.store.change<RingKeeperReply>('cluster', reply => ({ ...reply, view: withHostChanges(reply.view, { b: { version } }) }))
   const ann = { user: 'ann', role: 'writer', grants: [`_jobs-${'b'.repeat(64)}`] }
   await from.users.add(ann)
-  await rejectsWith(t, to.users.add(ann), { message: /without jobs/ })
-  await rejectsWith(t, to.requests.restoreUsers('other', from.store.users, false), { message: /without jobs/ })
+  await rejectsWith(t, to.users.add(ann), { message: /does not support jobs/ })
+  await rejectsWith(t, to.requests.restoreUsers('other', from.store.users, false), { message: /does not support jobs/ })
 })

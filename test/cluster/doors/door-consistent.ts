@@ -112,6 +112,9 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
     for (const [change, detail] of wrong)
       fits(t, await http(0, 'PUT', '/api/v1/buckets/locks', change), { status: 400, json: { detail } })
     fits(t, await http(0, 'DELETE', '/api/v1/buckets/locks'), { status: 400 })
-    fits(t, await http(0, 'POST', `${path}/a`, { increment: 1 }), { status: 400, json: { detail: /whose only operation is/ } })
+    fits(t, await http(0, 'POST', `${path}/a`, { increment: 1 }), {
+      status: 400,
+      json: { detail: /the only operation that it supports is/ }
+    })
   })
 }

@@ -12,7 +12,7 @@ const write = (members: string): string => `{"op":"write","key":"bad","value":1,
 const mail = (members: string): string => write(`"jobs":{"first":{},"mail":{${members}}}`)
 const refusals: readonly (readonly [string, number, RegExp])[] = [
   ['{"op":', 400, /not valid JSON/],
-  ['{"op":"put"}', 400, /get or write/],
+  ['{"op":"put"}', 400, /"get" or "write"/],
   ['{"op":"write","key":"bad"}', 400, /no "value"/],
   ['{"op":"get","key":"\\ud800"}', 400, /surrogate/],
   [write('"ttl":5'), 400, /unknown member "ttl"/],

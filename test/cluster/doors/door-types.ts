@@ -87,7 +87,7 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
     const wrong: [bucket: string, operation: unknown, expected: RegExp][] = [
       ['visits', { add: ['a'] }, /a counter has no operation "add"/],
       ['profiles', { add: { visits: ['a'] } }, /the field "visits" holds a counter/],
-      ['plain', { increment: 1 }, /holds plain values, whose only operation is/],
+      ['plain', { increment: 1 }, /holds plain values, so the only operation that it supports is/],
       ['visits', 'no JSON', /not a JSON object/],
       ['visits', { increment: 2 ** 50 }, /the counter would exceed its limit/]
     ]
