@@ -41,7 +41,7 @@ export function valueOf(members: JsonMembers): GivenValue | Fault {
     if (!/^text\//i.test(type))
       return fault(
         'bad_request',
-        `"content_type" is ${JSON.stringify(type)}: send binary data as base64, with "encoding":"base64"`
+        `"content_type" is ${JSON.stringify(type)}, which is treated as binary: send the value as base64, with "encoding":"base64"`
       )
     return { bytes: Buffer.from(text, 'utf8'), contentType: type, shown: `"value":${raw}${typeMember}` }
   }

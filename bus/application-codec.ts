@@ -97,7 +97,7 @@ class Packer {
   }
 
   #changed(type: string, result: string): undefined {
-    this.#warn(`'${this.#kind}' holds a value of type ${type}, which arrives as ${result}: send only plain values`)
+    this.#warn(`the message '${this.#kind}' contains a value of type ${type}, which arrives as ${result}: send only plain values`)
   }
 }
 

@@ -103,7 +103,7 @@ function read(cursor: Cursor): FeedPosition {
     const id = readVarint(cursor)
     const from = readVarint(cursor)
     const to = from + readVarint(cursor)
-    if (!Number.isSafeInteger(to)) throw new MalformedBytes('a mark is out of range', cursor.at)
+    if (!Number.isSafeInteger(to)) throw new MalformedBytes('a number in it is out of range', cursor.at)
     marks.push(id, from, to)
   }
   const rest = bytes[0] === 1 ? { marks } : { marks, recent: readRecent(cursor) }
@@ -116,7 +116,7 @@ function read(cursor: Cursor): FeedPosition {
 
 function readRecent(cursor: Cursor): number[] {
   const count = readVarint(cursor)
-  if (count > recentMax) throw new MalformedBytes('there are too many fingerprints', cursor.at)
+  if (count > recentMax) throw new MalformedBytes('it lists too many recent changes', cursor.at)
   return Array.from({ length: count }, () => readVarint(cursor))
 }
 

@@ -48,7 +48,9 @@ export class Quorum {
       )
     }
     if (primariesAsked > asked)
-      throw new RangeError(`${primariesAsked} primaries were asked, but only ${asked} replicas in total`)
+      throw new RangeError(
+        `the number of primaries asked (${primariesAsked}) exceeds the total number of replicas asked (${asked})`
+      )
     this.n = n
     this.needed = needed
     this.primariesNeeded = primariesNeeded

@@ -263,7 +263,7 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     wentBack({ bucket, group }) {
       context.log.warn(
         { bucket, group },
-        'a consumer received changes that the hosts have since lost, so its group starts over with a gap'
+        'a consumer received changes that the hosts have since lost, so its group reports a gap and reads all keys again'
       )
     },
     moveDenied({ bucket, group }, user) {

@@ -211,7 +211,7 @@ function advance(state: GossipState, next: (resize: Resize) => Resize | undefine
 function bucketLimitFault(state: GossipState, known: BucketEntry | undefined, isUncounted: boolean): Fault | undefined {
   const needsNoRoom = isUncounted || (known !== undefined && known.removal === undefined)
   if (needsNoRoom || bucketsWithProperties(state.table).length < bucketsMax) return undefined
-  const detail = `the limit of ${bucketsMax} buckets with their own properties is reached: use the defaults, or remove the properties of another bucket`
+  const detail = `the limit of ${bucketsMax} buckets with their own properties has been reached: use the defaults, or remove the properties of another bucket`
   return fault('bad_request', detail, { limit: bucketsMax })
 }
 
@@ -229,8 +229,8 @@ function removalsToDrop(state: GossipState, context: GossipContext): number | Fa
   const remedy =
     away.length === 0
       ? 'try again in ten minutes'
-      : `${away.slice(0, 5).join(', ')} must be up for ten minutes first: restart hosts that are down, or remove them from the cluster`
-  const detail = `the limit of ${limits.bucketRemovalsMax} removed bucket properties is reached, and some hosts may not know of them yet: ${remedy}`
+      : `${away.slice(0, 5).join(', ')} must have been up for ten minutes before you retry. Restart hosts that are down, or remove them from the cluster`
+  const detail = `the cluster can track at most ${limits.bucketRemovalsMax} removals of bucket properties, and some hosts may not have received the earlier ones yet: ${remedy}`
   return fault('unavailable', detail, { limit: limits.bucketRemovalsMax })
 }
 

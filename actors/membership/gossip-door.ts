@@ -215,7 +215,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   if (state.cluster !== undefined) {
     context.log.warn(
       { ours: state.cluster.id, theirs: message.cluster.id },
-      'this host belongs to an existing cluster: it is giving up the cluster that it had founded'
+      'this host has found an existing cluster, so it is joining that cluster and abandoning the one that it had created'
     )
   }
   state.cluster = message.cluster

@@ -85,7 +85,10 @@ function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefine
 
 function stay(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
   if (self.standing === 'drained')
-    return fault('bad_request', `${self.name} has already given up its place on the ring and can no longer stay`)
+    return fault(
+      'bad_request',
+      `${self.name} has already given up its place on the ring, so its departure can no longer be cancelled`
+    )
   if (self.standing === 'leaving' ? isStartedByPlan(state, self) : awaitsPlannedLeave(state, self))
     return fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`)
   if (self.standing !== 'leaving') return undefined

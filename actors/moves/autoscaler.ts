@@ -438,7 +438,7 @@ function takeStatus(watch: PlanWatch, status: PlanStatus): void {
 /** Determines whose plan exists, if any, and the outcome of the autoscaler's own. Must be called once per check. */
 function watchPlan(watch: PlanWatch, job: string, context: ScaleContext): WatchedPlan {
   const { status } = watch
-  if (status === undefined) return { text: 'it is not known whether there is a plan' }
+  if (status === undefined) return { text: 'cannot determine whether a plan exists' }
   const seen = planSeen(status.members, status.waitsFor)
   if (seen.kind === 'operators' && seen.id !== watch.waitsFor) context.log.info({ job, plan: seen.id }, `waiting: ${seen.text}`)
   watch.waitsFor = seen.kind === 'operators' ? seen.id : 0

@@ -80,7 +80,7 @@ export class Silences {
     if (nowMs - this.#refusedMs > logGapMs)
       this.#options.log.warn(
         { silentMs: Math.round(heldMs) },
-        'a host or nats-server was paused: writes are refused for a moment, because they may have timed out during the pause'
+        'a host or nats-server was paused: writes are briefly refused, because they may have been sent before the pause and already timed out'
       )
     this.#refusedMs = nowMs
     this.#refused.add()

@@ -192,5 +192,5 @@ function unansweredFault(partition: number, { level, strict }: ListingQuery): Fa
       : `try again, or list without ${option} and check the coverage in the reply`
   return level === 'one'
     ? fault('quorum_unavailable', `no replica of partition ${partition} answered: ${remedy}`, { needed: 1, answered: 0 })
-    : fault('quorum_unavailable', `too few owners of partition ${partition} listed all its keys: ${remedy}`)
+    : fault('quorum_unavailable', `too few owners of partition ${partition} returned a complete list of its keys: ${remedy}`)
 }

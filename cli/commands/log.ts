@@ -64,7 +64,7 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, string>> {
   for (const word of words) {
     const [part = '', level = '', ...more] = word.split('=')
     const shown = JSON.stringify(word.slice(0, 80))
-    if (!parts.includes(part)) throw new UsageError(`${shown} is not a part of a host: expected one of ${parts.join(', ')}`)
+    if (!parts.includes(part)) throw new UsageError(`${shown} does not name a log part: expected one of ${parts.join(', ')}`)
     if (!levels.includes(level) || more.length > 0)
       throw new UsageError(`${shown} has no level: write ${part}=LEVEL, with one of ${levels.join(', ')}`)
     if (wanted.has(part)) throw new UsageError(`${part} is given twice: keep one`)

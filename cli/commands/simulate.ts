@@ -276,7 +276,7 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   if (flags.with?.includes('healing') === true && (flags.course !== undefined || !flags.faults.includes('outage')))
     throw new UsageError(
-      '--with healing requires the outage fault, which --course excludes: list it in --faults, and remove --course'
+      '--with healing requires the outage fault, and cannot be used with --course: include outage in --faults, and leave out --course'
     )
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   const programs = programsOf(flags)

@@ -96,7 +96,9 @@ export function replicasFor(
   const ordinal = ordinalOf(left)
   if (ordinal >= replicas || (members.some(isPod) && !isPod(left))) return undefined
   if (ordinal < 0 || ordinals.includes(-1))
-    throw new Error(`it is not known which pod runs ${left}: lower the replicas yourself, and name each host after its pod`)
+    throw new Error(
+      `cannot determine which pod runs ${left}: reduce the StatefulSet’s replica count manually, and name each host after its pod`
+    )
   if (ordinal + lostFrom(ordinal + 1) === replicas - 1 && needed <= ordinal) return ordinal
   if (lost.includes(left)) return undefined
   throw new Error(

@@ -85,11 +85,17 @@ function roomFault(table: UserTable, known: UserRow | undefined, isUser: boolean
   const rows = Object.values(table)
   const otherUsers = rows.filter(row => row !== known && row.isRemoved !== true).length
   if (isUser && otherUsers >= limits.usersMax)
-    return fault('bad_request', `the limit of ${limits.usersMax} users is reached: remove one first`, { limit: limits.usersMax })
+    return fault('bad_request', `the limit of ${limits.usersMax} users has been reached: remove one first`, {
+      limit: limits.usersMax
+    })
   if (known !== undefined || rows.length < limits.userNamesMax) return undefined
-  return fault('bad_request', `the limit of ${limits.userNamesMax} user names is reached: reuse the name of a removed user`, {
-    limit: limits.userNamesMax
-  })
+  return fault(
+    'bad_request',
+    `the limit of ${limits.userNamesMax} user names has been reached: reuse the name of a removed user`,
+    {
+      limit: limits.userNamesMax
+    }
+  )
 }
 
 /** Rounds down, because the times in a certificate are whole seconds. */

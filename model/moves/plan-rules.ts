@@ -105,7 +105,7 @@ export function whyNotReplace(member: Member, replaced: number, members: readonl
     return bad(`${name} is already replacing its own former identity`)
   if (member.dc !== old.dc || member.zone !== old.zone)
     return bad(
-      `${name} is in zone ${member.zone} of ${member.dc}, ${old.name} in zone ${old.zone} of ${old.dc}: use a host in the same zone`
+      `${name} is in zone ${member.zone} of ${member.dc}, but ${old.name} is in zone ${old.zone} of ${old.dc}: use a host in the same zone`
     )
   // It has begun by itself, because of its setting `replaces`.
   if (member.replaces === replaced) return undefined

@@ -120,7 +120,7 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (risk !== undefined) return `${risk}. To accept the loss, run ${replaceCommand(facts)}`
   if (!facts.canHeal) return `a member runs a release that does not support this. Run ${replaceCommand(facts)}`
   if (mayHaveWatched(subject, facts))
-    return `${self.name} has lost its data directory, and cannot tell whether ${name} has been up at any time since ${self.name} first started. If that is the right host, run ${replaceCommand(facts)}`
+    return `${self.name} has lost its data directory, so it cannot confirm that ${name} has been down ever since ${self.name} first started. If ${name} is the host to replace, run ${replaceCommand(facts)}`
   // The command is refused while there is another plan.
   const shortcut = planIn(members) === undefined ? `. To start immediately, run ${replaceCommand(facts)}` : ''
   if (!hasWaited) return `${name} has to stay down for a minute${shortcut}`
@@ -204,5 +204,5 @@ function joinAdvice({ name }: Member): string {
 }
 
 function choices(facts: SuccessionFacts): string {
-  return `If that is the right host, run ${replaceCommand(facts)}. Otherwise correct the setting replaces, or ${joinAdvice(facts.self)}`
+  return `If ${facts.succession.name} is the host to replace, run ${replaceCommand(facts)}. Otherwise correct the setting replaces, or ${joinAdvice(facts.self)}`
 }

@@ -37,7 +37,7 @@ export class RestoreRoom {
       await (this.#measuring ??= this.#measure(view).finally(() => (this.#measuring = undefined)))
     this.#leftBytes -= bytes
     if (this.#full.length === 0) return restore(records, false)
-    const why = `the high-water mark (storage.highWater) is reached on the disk of ${this.#full.join(', ')}. ${remedy}`
+    const why = `the high-water mark (storage.highWater) has been reached on the disk of ${this.#full.join(', ')}. ${remedy}`
     const looks = await restore(records, true)
     const passing = records.filter((_, at) => looks[at]!.outcome !== 'failed' && !needingRoom.has(looks[at]!.outcome))
     const outcomes = await restore(passing, false)

@@ -83,7 +83,7 @@ export const machineRows = {
   join_awaits_division: checkRow({
     severity: 'warning',
     mayRefuse: false,
-    cause: 'a data transfer waits up to a minute for the table to be divided, and after that both compete for the disk',
+    cause: 'a data transfer waits up to a minute for the table to be divided, and then competes with the division for disk I/O',
     remedy: 'wait; if dividing the table makes no progress, check the disk and the log of that host'
   }),
   parts_lost: checkRow({

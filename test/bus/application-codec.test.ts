@@ -42,7 +42,7 @@ t.test('application codec: a function, a URL and a promise → sent as release 0
   const sender = applicationCodec(text => warnings.push(text))
   const values = [() => {}, new URL('file:///a'), Promise.resolve(), 1n]
   for (let round = 0; round < 2; round++) t.strictSame(valueIn(bytesOf(values, sender)), [undefined, 'file:///a', {}, 1n])
-  fits(t, warnings, [/^'note' .* function, which arrives as undefined/, /URL, .* toJSON/, /Promise, .* plain object/])
+  fits(t, warnings, [/^the message 'note' .* function, which arrives as undefined/, /URL, .* toJSON/, /Promise, .* plain object/])
 })
 
 t.test('application codec: a symbol, a cycle, or more levels than a receiver reads → the sender gets an error', async t => {

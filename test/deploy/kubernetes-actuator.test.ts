@@ -160,7 +160,7 @@ t.test('kubernetes: gaps, pods that start, hosts with other names → only the p
     [3, '0 1 2 vm-40', '', 4],
     [3, '0 1 2', 'vm-2', 3],
     [4, 'eu-0 eu-1 eu-2', 'eu-3', 3],
-    [4, 'a b c', 'd', 4, /not known which pod/]
+    [4, 'a b c', 'd', 4, /cannot determine which pod/]
   ]
   const named = (name: string): string => name.replace(/^\d/, 'carillon-$&')
   for (const [replicas, members, left, then, refusal] of cases) {

@@ -23,10 +23,14 @@ const isMoving = Object.freeze(
   fault('unavailable', 'the key is moving to other owners: ask a coordinator', { outcome: 'refused' })
 )
 const needsVote = Object.freeze(
-  fault('unavailable', 'the bucket is consistent, so the owners have to vote: ask the first of them', {
-    outcome: 'refused',
-    takesVotes: true
-  })
+  fault(
+    'unavailable',
+    'a read from a consistent bucket needs a vote among the key’s owners: send the request to the first owner',
+    {
+      outcome: 'refused',
+      takesVotes: true
+    }
+  )
 )
 const nothing = new Uint8Array(0)
 /** Limit on the records in one message, in bytes. A longer list is sent in several messages. */

@@ -122,7 +122,7 @@ export class VnodeRepair {
     if (outcome === 'repaired') this.#repaired.add()
     else this.#lost.add()
     const fields = { partition: this.#partition, key: Buffer.from(key, 'latin1').toString('base64url'), outcome }
-    context.log.error(fields, `${message}; only this replica keeps this system record`)
+    context.log.error(fields, `${message}; this is a system record, which is not replicated to other hosts`)
     return true
   }
 

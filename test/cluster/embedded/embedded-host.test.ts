@@ -95,9 +95,9 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
         /\(HTTP of data thread 1, httpThreadsPort\) is also used for HTTP, httpPort$/
       ],
       [{ ...other, data: join(file, 'x') }, 'data_unusable', /is not a directory: choose another one with data$/],
-      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere does not run as nats-server/],
+      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere could not be run as nats-server/],
       // The failed start has released its directory.
-      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere does not run as nats-server/],
+      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere could not be run as nats-server/],
       [{ ...other, name: 'another', data: join(data, 'x') }, 'data_refused', /holds the data of host other/],
       [{ ...other, data: join(data, 'x'), busServers: ['nats://127.0.0.1:1'] }, 'nats_unusable', /busServers .* do not answer/]
     ]
