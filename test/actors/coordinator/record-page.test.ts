@@ -21,6 +21,6 @@ t.test('record page: empty, cut short, too many records, or too large once infla
   const packed = (count: number, bytes: number) => new PagePacker().pack(new Array<number>(count).fill(bytes).map(recordOf))
   t.throws(() => unpack(packed(0, 1)), /malformed/)
   t.throws(() => unpack({ records: packed(1, 9).records.subarray(0, -1), isDeflated: false }), /malformed/)
-  t.throws(() => unpack(packed(limits.replicationPageKeysMax + 1, 1)), /over 128 records/)
+  t.throws(() => unpack(packed(limits.replicationPageKeysMax + 1, 1)), /more than 128 records/)
   t.throws(() => unpack({ records: deflateRawSync(packed(1, 300_000).records), isDeflated: true }), /larger than/)
 })
