@@ -59,7 +59,7 @@ export class OptionsReader {
   /** @returns a fault if the request has a time to live, but stores no value that could expire */
   ttlFault(operation: StoreOperation): Fault | undefined {
     if (operation === 'put' || this.ttlSeconds === 0) return undefined
-    return fault('bad_request', `a ttl has no effect on a ${operation}: remove it, or put the value with that ttl`)
+    return fault('bad_request', `a ttl has no effect on a ${operation}: remove the ttl, or send it with a put`)
   }
 
   /** Options for the coordinator. Those of reads and of writes may be given together, so that one set fits all operations. */

@@ -154,7 +154,7 @@ export function isToken(name: string): boolean {
 export function threadAddressOf(host: string, thread: string): ThreadAddress {
   for (const part of [host, thread]) {
     if (!isToken(part))
-      throw new RangeError(`${JSON.stringify(part)} is not an address token: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
+      throw new RangeError(`${JSON.stringify(part)} cannot be part of an address: use 1 to 64 characters from A-Z a-z 0-9 _ -`)
   }
   return `${host}.${thread}` as ThreadAddress
 }

@@ -124,7 +124,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
    * @throws {Error} if an actor failed to start; those before it were stopped again
    */
   start(spec: SupervisorSpec): void {
-    if (this.#root !== undefined) throw new Error(`the tree of ${this.thread} was already started`)
+    if (this.#root !== undefined) throw new Error(`the supervision tree of ${this.thread} was already started`)
     if (spec.type !== 'supervisor') throw new RangeError('supervision: the root must be a supervisor, not an actor')
     checkSpecification(spec)
     this.#root = new Supervisor(this, this, spec)

@@ -128,7 +128,7 @@ export class Asks {
           'overloaded',
           to,
           kind,
-          `${limits.asksPerThreadMax} asks are pending on this thread, which is the limit`
+          `this thread has reached its limit of ${limits.asksPerThreadMax} pending calls of ask`
         )
       this.#incarnation ||= this.#host.nextIncarnation()
       const id = ++this.#lastId

@@ -134,7 +134,7 @@ async function busOf(
   const thread = threadAddressOf(host, name)
   const uncopied = (kind: string): void => log.error({ kind }, 'a message to another thread was dropped: send only plain values')
   if (nats === undefined) return port && new CopyingPortBus(thread, port, uncopied)
-  return connect(thread, nats, detail => log.warn?.({ detail }, 'the bus reported a change or a fault'))
+  return connect(thread, nats, detail => log.warn?.({ detail }, 'the connection to NATS reported a status change or an error'))
 }
 
 const optionNames = ['host', 'threads', 'nats', 'log', 'metrics', 'onCrash', 'onGiveUp'] satisfies (keyof SystemOptions)[]

@@ -53,7 +53,7 @@ export function operationTextsOf(members: JsonMembers): readonly string[] | Faul
   const operations = members.get('operations')
   const keys = members.get('keys')
   if (operations !== undefined && keys !== undefined)
-    return fault('bad_request', 'the body has both "operations" and "keys": send the gets as operations, too')
+    return fault('bad_request', 'the body has both "operations" and "keys": remove "keys", and add a get operation for each key')
   if (keys !== undefined) {
     const texts = elementsOf(keys, '"keys"', limits.batchOperationsMax)
     return isFault(texts) ? texts : texts.map(key => `{"op":"get","key":${key}}`)

@@ -68,7 +68,7 @@ export function changeRoutes(app: FastifyInstance, { core, settings, log }: KeyD
       const feedOptions = feedOptionsOf(request)
       if (isFault(feedOptions)) return sendFault(reply, feedOptions)
       if (streams.size >= settings.eventStreamsMax) {
-        const detail = `${streams.size} change streams are open, which is the limit: close one, or use another host`
+        const detail = `this host has reached its limit of ${streams.size} open change streams: close one, or use another host`
         return sendFault(reply, fault('overloaded', detail, { limit: settings.eventStreamsMax, size: streams.size }))
       }
       const ended = new AbortController()

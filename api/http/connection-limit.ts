@@ -95,7 +95,10 @@ export class ConnectionLimit {
 
   #makeRoom(): boolean {
     const limit = this.#open.size >= this.#limit ? this.#limit : 'open files (ulimit -n)'
-    this.#log.warn({ limit, port: this.#port }, 'too many HTTP connections are open: some are closed to make room for new ones')
+    this.#log.warn(
+      { limit, port: this.#port },
+      'too many HTTP connections are open: some are being closed so that new ones can be accepted'
+    )
     const [oldest] = this.#newcomers
     if (oldest !== undefined) {
       this.#newcomers.delete(oldest[0])

@@ -72,7 +72,9 @@ async function undo(bytes: Buffer, coding: Coding, maxOutputLength: number): Pro
       buffer: Buffer
       engine: Zlib
     }
-    return engine.bytesWritten === bytes.length ? buffer : damaged(coding, 'there is data after its end')
+    return engine.bytesWritten === bytes.length
+      ? buffer
+      : damaged(coding, 'there is extra data after the end of the compressed stream')
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     return code === 'ERR_BUFFER_TOO_LARGE' ? undefined : damaged(coding, message)

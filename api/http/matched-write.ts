@@ -76,5 +76,5 @@ function isRefusal({ code, fault: { outcome } }: StoreError): boolean {
 }
 
 function foreignEtag(present: string): string {
-  return `If-Match contains no strong ETag of this store, and the value has ${present}: read it again, and send its ETag without W/`
+  return `If-Match contains no strong ETag issued by this store (the current ETag is ${present}): read the value again, and send its ETag without W/`
 }

@@ -29,7 +29,7 @@ const spellings: ReadonlyMap<string, string> = new Map([
   ['key', 'put the key in the path'],
   ['encoding', 'use the parameter encoding'],
   ['bucket', 'use the parameter bucket'],
-  ['accept', 'replies have all concurrent values, so remove it'],
+  ['accept', 'remove it, since replies always include all concurrent values'],
   ['replace', 'use the parameter replace'],
   ['etag', 'use If-Match'],
   ['if-none-match', 'use If-None-Match']
@@ -204,7 +204,10 @@ function conditionsOf(request: HttpRequest): Conditions | Fault {
   const match = ifMatchOf(request)
   const noneMatch = headerOf(request, 'if-none-match')
   if (match === undefined && (request.headers['if-unmodified-since'] ?? request.headers.etag) !== undefined)
-    return fault('bad_request', 'If-Unmodified-Since and ETag are not conditions here: send the ETag of the value in If-Match')
+    return fault(
+      'bad_request',
+      'the headers If-Unmodified-Since and ETag cannot be used as conditions: send the ETag of the value in If-Match'
+    )
   if (match === undefined && noneMatch === undefined) return none
   if (noneMatch !== undefined) {
     if (match !== undefined) return fault('bad_request', 'a write takes either If-Match or If-None-Match: send only one')

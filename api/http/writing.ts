@@ -51,7 +51,7 @@ export async function putValue(
       return {
         ...error.fault,
         code: 'precondition_failed',
-        detail: 'the key exists, but If-None-Match: * requires that it does not'
+        detail: 'the key exists, but If-None-Match: * allows the write only if the key does not exist'
       }
     }
     throw error

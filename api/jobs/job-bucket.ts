@@ -182,7 +182,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const { updates, ports } = this.#site
     if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
       throw badRequest(
-        'a value with jobs cannot have a ttl, since its jobs would expire with it: set a job that deletes the value instead'
+        'a value with jobs cannot have a ttl, since its jobs would expire with it: schedule a job that deletes the value instead'
       )
     checkNames(options, optionNames)
     const name = this.#keyOf(key)
@@ -223,7 +223,7 @@ async function resultOf<Value, Jobs>(bucket: string, change: JobChange<Value, Jo
   jobs.isClosed = true
   if (value === undefined && jobs.byName.size > 0)
     throw badRequest(
-      'the update has set or cancelled a job, but returned undefined, which writes nothing: return the value, or null'
+      'the update function set or cancelled a job, but returned undefined, which writes nothing: return the value, or null'
     )
   for (const delay of delaysOf(jobs.byName)) checkSeconds(delay, delayIn, bucket)
   const json = value === undefined ? undefined : jsonOf('the value', value)

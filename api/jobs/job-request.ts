@@ -29,7 +29,14 @@ const overheadBytes = 64 * 1024
 /** An optional member that is null counts as missing. @throws {StoreError} */
 export function jobRequestOf(bucket: string, body: Uint8Array, pairBytesMax: number): JobRequest {
   if (body.length > pairBytesMax + overheadBytes)
-    throw errorOf(pairTooLarge(body.length, pairBytesMax, 'the request with key, value and jobs is', 'make them smaller'))
+    throw errorOf(
+      pairTooLarge(
+        body.length,
+        pairBytesMax,
+        'the request with key, value and jobs is',
+        'reduce the size of the value or the jobs'
+      )
+    )
   const members = valid(membersOf(valid(jsonTextOf(body)), 'the request'))
   const op = valid(textMember(members, 'op'))
   if (op !== 'get' && op !== 'write') throw bad('"op"', op, '"get" or "write"')

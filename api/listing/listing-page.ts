@@ -188,7 +188,7 @@ function unansweredFault(partition: number, { level, strict }: ListingQuery): Fa
   const option = level === 'quorum' ? 'the consistency option' : 'strict=true'
   const remedy =
     strict === 'always'
-      ? 'try again when its hosts are back'
+      ? 'try again when the hosts of that partition are up'
       : `try again, or list without ${option} and check the coverage in the reply`
   return level === 'one'
     ? fault('quorum_unavailable', `no replica of partition ${partition} answered: ${remedy}`, { needed: 1, answered: 0 })

@@ -117,9 +117,9 @@ function forEarlierHost(message: PullChanges): PullChanges | Fault {
 
 const cannotLeave = fault(
   'unavailable',
-  'the host of this group runs an earlier release, which does not support "leave": stop sending requests, and other members will take over in 10 s'
+  'the host that manages this group runs an earlier release, which does not support "leave": stop sending requests, and other members will take over in 10 s'
 )
 const cannotReport = fault(
   'unavailable',
-  'the host of this group runs an earlier release, which does not support "renew" or "failed": handle the whole reply, or leave the group'
+  'the host that manages this group runs an earlier release, which does not support "renew" or "failed": handle the whole reply, or leave the group'
 )

@@ -84,7 +84,9 @@ function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport |
   if (!isWholeNumber(handled, 0, wholeReply) || (given['handled'] !== undefined && !leaves && !renew && !failed))
     return malformedHandled
   if (keep !== undefined && !(renew && isWholeNumber(keep, 0, wholeReply)))
-    return badRequest('"keep" is not valid here: send it with "renew":true, as the number of unhandled changes to keep')
+    return badRequest(
+      '"keep" is invalid or was sent without "renew":true: set it to the number of unhandled changes to keep, and send both'
+    )
   const keeps = renew ? (keep ?? wholeReply) : undefined
   if (keys === undefined) return { handled, hasFailed: failed, keeps }
   const named = Array.isArray(keys) && keys.length <= lentChangesMax ? keys.map(namedKeyOf) : ['']
@@ -114,7 +116,7 @@ const malformedKeys = badRequest(
   `"keys" is not a list of up to ${lentChangesMax} keys: send the keys of the last reply in the same order, as text or as {"key_base64":"…"}`
 )
 const malformedHandled = badRequest(
-  '"handled" is not valid here: send it with "leave", "renew" or "failed", as the number of changes handled from the start of the last reply'
+  '"handled" is invalid or was sent without "leave", "renew" or "failed": set it to the number of changes handled from the start of the last reply, and send it with one of those members'
 )
 const malformedShare = badRequest(
   'the payload is not valid for a group: send {"group":"…","member":"…","seen":N}, with the name of this member and the number of the last reply'

@@ -32,7 +32,7 @@ export function clientRequestOf(
   if (kind === 'host-check') {
     const { put } = given
     if (!isWholeNumber(put, 0, Number.MAX_SAFE_INTEGER))
-      return fault('bad_request', '"put" is not the number of a request: send a whole number')
+      return fault('bad_request', '"put" is not a valid request number: send a whole number')
     return { kind, put, replyTo: message.replyTo as never }
   }
   if (kind === 'peek-list') return peekListOf(message, given)

@@ -76,7 +76,7 @@ function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown,
   const payload = Buffer.from(`[${versions.map(version => `{${valueMembers(version.value, version.contentType)}}`).join(',')}]`)
   const limit = limits.busMessageBytesMax - headerBytesMax
   if (payload.length > limit) {
-    const detail = `the ${versions.length} siblings together are ${payload.length} bytes, over the limit of ${limit} for one message: request each with Carillon-Accept: sibling=0, sibling=1, …, while Carillon-ETag stays the same`
+    const detail = `the ${versions.length} siblings together are ${payload.length} bytes, over the limit of ${limit} for one message: request each with Carillon-Accept: sibling=0, sibling=1, …, and start again if Carillon-ETag changes`
     return fault('too_large', detail, { limit, size: payload.length })
   }
   return { payload, headers: headers + header('Content-Type', jsonType) }

@@ -240,7 +240,10 @@ export function unusedHeaderFault(headers: HeaderEntries | undefined): Fault | u
   for (const [name] of headers ?? []) {
     const lower = name.toLowerCase()
     if (isForDoor(lower) && lower !== 'carillon-session' && lower !== 'carillon-timeout' && lower !== deadlineHeader)
-      return fault('bad_request', `the header ${name.slice(0, 64)} has no effect on this request: use a member of the payload`)
+      return fault(
+        'bad_request',
+        `the header ${name.slice(0, 64)} has no effect on this request: put the option into the payload instead`
+      )
   }
   return undefined
 }

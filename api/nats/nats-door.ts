@@ -119,7 +119,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
 
 /** The door as a child of a data thread's supervisor. */
 export function natsDoorSpec(args: NatsDoorArguments, name = 'nats-door'): ActorSpec {
-  const suspension = { effect: 'requests of NATS clients that this thread has received wait or fail' }
+  const suspension = { effect: 'NATS client requests that reach this thread are delayed or fail' }
   return { type: 'actor', name, behaviour: natsDoor, args, mailboxMax: requestsMax * 4, suspension }
 }
 

@@ -519,7 +519,7 @@ export class Attempts {
       this.figures.timeouts += 1
       this.#fail(request, withoutEffect(request, 'timeout', `it arrived${where} after its timeout of ${request.timeoutMs} ms`))
     } else if (reason === 'overloaded') this.#retry(request, cause, `too many requests are waiting${where}`, nowMs)
-    else this.#retry(request, cause, `there is no such actor${where} (${reason})`, nowMs)
+    else this.#retry(request, cause, `the actor that handles this request is not running${where} (${reason})`, nowMs)
   }
 
   /** An attempt had no effect. @param why the refusal or a description, for the error if there is no further attempt */

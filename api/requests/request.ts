@@ -198,7 +198,7 @@ export function ownDoubt(request: Request, why: Fault): Fault {
   if (!request.isResent || !isCondition) return why
   return {
     ...why,
-    detail: `${why.detail}; this write was sent twice, so its first attempt may be the cause`,
+    detail: `${why.detail}; this write was sent twice, so its first attempt may have succeeded and caused this error`,
     outcome: 'indeterminate'
   }
 }
@@ -234,7 +234,9 @@ export function notTaken({ bytes: size }: Request): StoreError {
           size,
           outcome: 'refused'
         })
-      : fault('overloaded', 'too many bytes are waiting to be sent to the server: send less at once', { outcome: 'refused' })
+      : fault('overloaded', 'too many bytes are waiting to be sent to the server: send less data at a time', {
+          outcome: 'refused'
+        })
   )
 }
 

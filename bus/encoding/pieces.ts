@@ -74,7 +74,7 @@ export class PieceCollector {
     const count = reader.u32()
     const countMax = pieceCountOf(limits.wholeMessageBytesMax)
     if (count === 0 || count > countMax || index >= count)
-      reader.fail(`piece ${index} of ${count}: the limit is ${countMax} pieces`)
+      reader.fail(`piece ${index} of ${count} is out of range: a message is limited to ${countMax} pieces`)
     const known = this.#transfers.get(id)
     if (known !== undefined && known.parts.length !== count) this.#forget(id, known)
     const transfer = this.#transfers.get(id) ?? this.#begin(id, count)

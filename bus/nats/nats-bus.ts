@@ -129,7 +129,7 @@ export class NatsBus implements Bus {
       tooLarge: (to, bytes) =>
         options.onStatus?.({
           type: 'error',
-          detail: `a message of ${bytes} bytes for ${to} was refused: the limit is ${limits.wholeMessageBytesMax}`
+          detail: `a message of ${bytes} bytes for ${to} was refused: the limit is ${limits.wholeMessageBytesMax} bytes`
         }),
       stalled: (to, messages) =>
         options.onStatus?.({

@@ -90,7 +90,7 @@ async function checked(path: string): Promise<NatsBinary> {
     execFile(path, ['--version'], { timeout: patience.stepMs }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout + stderr)
       else if (error.killed === true) reject(new Error(`${path} did not report its version within ${patience.stepMs} ms`))
-      else reject(new Error(`${path} could not be run as nats-server: ${error.message}`))
+      else reject(new Error(`the nats-server binary ${path} could not be run: ${error.message}`))
     })
   })
   const found = /v?(\d+)\.(\d+)\.(\d+)/.exec(output)

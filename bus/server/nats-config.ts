@@ -235,7 +235,7 @@ function usersOf(config: NatsConfig, requestPrefix: string, host: string | undef
     .map(user => {
       const { name, bcrypt, certificateToken } = user
       if (!isToken(name) || !/^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/.test(bcrypt))
-        throw new RangeError(`the user ${JSON.stringify(name)} has no valid name or hash`)
+        throw new RangeError(`the user ${JSON.stringify(name)} has an invalid name or password hash`)
       const permissions = permissionsText(userPermissions(user, cluster, requestPrefix, host))
       const own = `      { user: ${quoted(name)}, password: ${quoted(bcrypt)}, ${permissions} }\n`
       if (certificateToken === undefined) return own

@@ -369,7 +369,7 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
   for (const endMs = performance.now() + patience.stepMs; performance.now() < endMs; ) {
     if (exit !== undefined)
       throw new Error(
-        `nats-server ended before it was ready (code ${exit.code}, signal ${exit.signal}): ${exit.lines.join(' | ')}`
+        `nats-server exited before it was ready (code ${exit.code}, signal ${exit.signal}): ${exit.lines.join(' | ')}`
       )
     const file = (await readdir(directory)).find(name => name.endsWith(`_${running.child.pid}.ports`))
     const ports = file === undefined ? undefined : await readPorts(join(directory, file), hasMonitor)

@@ -75,7 +75,7 @@ export class ActorControl {
     const { effect = '', isRefused = false } = spec.suspension ?? {}
     if (isRefused) return fault('bad_request', `${name} cannot be suspended, because ${effect}`)
     if (effect !== '' && !isForced)
-      return fault('bad_request', `while ${name} is suspended, ${effect}: repeat the request with force if you want this`)
+      return fault('bad_request', `while ${name} is suspended, ${effect}: repeat the request with force to suspend it anyway`)
     if (!cell.alive) return fault('unavailable', `${name} is not running: try again in a moment`)
     this.#suspended.get(cell)?.timer.cancel()
     const { clock, log } = this.#system
@@ -110,13 +110,17 @@ export class ActorControl {
     const last = this.#watches.get(name)
     if (last !== undefined && last.endedMs === undefined) {
       const leftS = Math.max(1, Math.ceil(last.leftMs / 1_000))
-      return fault('already_running', `${name} is already being watched: read that watch, or retry in ${leftS} s`, {
-        limit: 1,
-        size: 1
-      })
+      return fault(
+        'already_running',
+        `${name} is already being watched: read the results of the existing watch, or retry in ${leftS} s`,
+        {
+          limit: 1,
+          size: 1
+        }
+      )
     }
     if (last === undefined && this.#watches.size >= limits.watchesMax) {
-      const detail = `${limits.watchesMax} actors of ${this.#system.thread} are being watched, which is the limit: retry in a minute`
+      const detail = `${this.#system.thread} has reached its limit of ${limits.watchesMax} watched actors: retry in a minute`
       return fault('already_running', detail, { limit: limits.watchesMax, size: this.#watches.size })
     }
     const { clock } = this.#system

@@ -51,7 +51,7 @@ const guardWaitMsMax = 1_000
 export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | Promise<ThreadProgram>): void {
   const birth = (workerData as { readonly birth?: ThreadBirth } | null)?.birth
   if (birth === undefined)
-    throw new Error('this module is a thread of a host: start it with WorkerHost instead of running it directly')
+    throw new Error('this module must run in a worker thread: start it with WorkerHost instead of running it directly')
   const counter = new Int32Array(birth.heartbeat)
   // Odd, since 0 means that the thread has not begun.
   const beat = (): void => void Atomics.store(counter, 0, systemClock.now() | 1)
@@ -115,7 +115,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     },
     async command(name, argument) {
       const { command } = running()
-      if (command === undefined) throw new Error(`the thread ${birth.name} takes no commands`)
+      if (command === undefined) throw new Error(`the thread ${birth.name} does not accept commands`)
       return await command.call(program, name, argument)
     }
   }

@@ -207,7 +207,7 @@ export class VirtualClock implements Clock {
       if (isSettled) return work
       if (events === eventsMax || !this.step())
         throw new Error(
-          `the promise has not settled after ${events} events, at ${this.#now} ms: await only what this clock drives`
+          `the promise has not settled after ${events} events, at ${this.#now} ms: await only promises that depend on this virtual clock`
         )
     }
   }

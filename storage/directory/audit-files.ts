@@ -80,7 +80,7 @@ export class AuditFiles {
         if (read === undefined) faults.push(`${place} is not a valid entry: it was changed or damaged`)
         // The first line has no hash to compare with, since earlier files may have been deleted.
         else if (hash !== undefined && read.previous !== hash)
-          faults.push(`${place} does not follow the entry before it: one of them was changed, added or removed`)
+          faults.push(`${place} does not follow the entry before it: an entry was changed, added or removed`)
         hash = digestOfText(line)
         hasLast ||= hash === last
         entries++

@@ -167,7 +167,7 @@ function nameOf(holder: ProcessName | undefined): string {
   if (holder === undefined) return 'another process'
   const self = thisProcess()
   if (holder.namespace !== self.namespace) return `process ${holder.pid} of another container`
-  return holder.pid === self.pid && holder.started === self.started ? 'this very process' : `process ${holder.pid}`
+  return holder.pid === self.pid && holder.started === self.started ? 'the current process' : `process ${holder.pid}`
 }
 
 function writeWhole(path: string, content: string): void {

@@ -276,7 +276,9 @@ export class HostIdentity {
       ]
     const least = Math.max(nextEpoch, drawnEpochMin)
     if (drawn.length + least - drawnEpochMin >= drawnMax)
-      throw new RangeError(`the ${drawnMax} epochs of this host are used up: let it join again with an empty directory`)
+      throw new RangeError(
+        `this host has used all of its ${drawnMax} epochs: restart it with an empty data directory, so that it joins the cluster again`
+      )
     let epoch: number
     do epoch = least + (this.#terms.randomUint32() % (fallbackEpochs - least))
     while (drawn.includes(epoch))

@@ -86,7 +86,7 @@ export function checkMissingTable(directory: string, isAlone: boolean): string |
   const missing = `${rootFile(directory).data} is missing`
   if (isAlone && segmentsIn(directory).length > 0)
     throw new Error(
-      `${missing}, but the log has writes for it: move the table back, or move ${log} elsewhere to start without data`
+      `${missing}, but the commit log contains writes for this table: put the table back, or move ${log} elsewhere to start without data`
     )
   if (!readdirSync(log).some(isStepFile)) return undefined
   return `${missing}, so the host starts with an empty table: see docs/storage.md#files-that-change-while-in-use`
@@ -108,7 +108,7 @@ export function lastSegmentOf(table: Table, { generation, thread }: Omit<Segment
 
 /** Why a directory is refused, with the ways back. */
 function mixedFiles(directory: string, evidence: string): string {
-  return `the files in ${directory} come from different times (${evidence}). This happens if files are copied over a used directory, or copied from a running host. Empty the directory. Then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} elsewhere to open the table without its log; some writes may then be missing. See docs/recovery.md#open-the-only-copy`
+  return `the files in ${directory} come from different times (${evidence}). This happens if files are copied over a used directory, or copied from a running host. Empty the directory. Then restore a copy that was taken while the host was stopped, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} elsewhere to open the table without its log; some writes may then be missing. See docs/recovery.md#open-the-only-copy`
 }
 
 /**

@@ -256,10 +256,10 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
         .join(': ')
       // A read changes the mapped lock file, for which a full disk may have no page.
       if (signal === 'SIGBUS' && (wasFull || lacksRoomToOverwrite(paths[0]!)))
-        return resolve({ why: `its check ended with ${why}, and needs free space on the disk`, isProof: false })
+        return resolve({ why: `the integrity check ended with ${why} because the disk is full`, isProof: false })
       // Otherwise, a lack of disk or address space causes the same signals as damage only while LMDB opens the file.
       const isProof = code === damagedStatus || (hasOpened && (signal === 'SIGBUS' || signal === 'SIGSEGV'))
-      resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof })
+      resolve(code === 0 ? undefined : { why: `the integrity check ended with ${why}`, isProof })
     })
   })
 }

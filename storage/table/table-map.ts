@@ -98,9 +98,9 @@ export function mapProblem(
   const copied = Math.min(used, 2 * pairs * pageSize)
   if (used + copied + 3 * bytes < mapSize) return undefined
   const gigabytes = (size: number): string => `${(size / 2 ** 30).toFixed(1)} GiB`
-  const sizes = `${isPart ? 'a part of the table' : 'the table'} has ${gigabytes(used)} and a memory map of ${gigabytes(mapSize)}`
+  const sizes = `${isPart ? 'a part of the table' : 'the table'} uses ${gigabytes(used)} of its memory map of ${gigabytes(mapSize)}`
   if (mapSize >= usualBytes || isPart) return `${sizes}: restart the host, which then creates a larger map`
-  return `${sizes}, because address space is limited: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
+  return `${sizes}, because address space is limited: restart the host, which then maps the table in pieces, or raise the limit (ulimit -v)`
 }
 
 /** Page counts of one of LMDB's two trees: the tree of records, or the tree of free pages. */

@@ -82,7 +82,7 @@ async function settledLayout(directory: string, root: Table): Promise<Layout | u
     throw new Error(`in ${data}, ${(error as Error).message}: ${refillOrRestore}`, { cause: error })
   }
   if (layout === undefined && existsSync(parts))
-    throw new Error(`${data} does not belong to the files in ${parts}: put the right one back, or ${refillOrRestore}`)
+    throw new Error(`${data} does not belong to the files in ${parts}: put the matching file back, or ${refillOrRestore}`)
   if (!existsSync(unfinished)) return layout
   if (layout !== undefined && !existsSync(parts)) renameSync(unfinished, parts)
   else rmSync(unfinished, { recursive: true })
@@ -142,7 +142,7 @@ function acceptLoss(directory: string, faults: readonly string[], isRootSuspect:
   if (losses === undefined || !((losses.hasCopies && !isRootSuspect) || hasTableFlag(directory, 'accept-loss'))) {
     const others = faults.length === 1 ? '' : `, and ${faults.length - 1} other parts of the table cannot be used either`
     const ways = isRootSuspect
-      ? `put back the files that belong together with ${rootFile(directory).data}, or ${refillOrRestore}`
+      ? `put back the files from the same copy as ${rootFile(directory).data}, or ${refillOrRestore}`
       : 'put the right files back, or restore a backup'
     const consent = `To continue with the keys that can be read, create the empty file ${tableFlagFile(directory, 'accept-loss')}`
     throw new Error(`${faults[0]}${others}: ${ways}. ${consent}`)

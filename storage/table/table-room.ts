@@ -75,7 +75,7 @@ async function takeRoom(path: string, { usedBytes, neededBytes, isPart, reserve 
     room = await measure()
   }
   if (room >= neededBytes) return Math.min(room, wantedBytes)
-  const text = `the table needs ${neededBytes} bytes of free space, but has ${Math.max(0, room)}`
+  const text = `the table needs ${neededBytes} bytes of free space, but only ${Math.max(0, room)} are available`
   throw Object.assign(new Error(text), { code: 'ENOSPC' })
 }
 

@@ -189,7 +189,7 @@ t.test(
     t.equal(read.take(got), undefined)
     t.equal(read.next(1_000), 0)
     fits(t, read.options, { level: 'each_quorum' })
-    fits(t, read.failure, { detail: /needs a quorum in each.*start a new session/ })
+    fits(t, read.failure, { detail: /needs a quorum in every datacenter.*start a new session/ })
     fits(t, read.take(got), { kind: 'got' })
     session.wrote(markOf(keys[0]!), undefined, context, { host: 1, isAway: false }, datacenterOf(view))
     session.forgetOne(datacenterOf(view))

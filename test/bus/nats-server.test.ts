@@ -354,7 +354,7 @@ t.test(
     const odd = await script('odd', 'echo hello')
     await t.rejects(findNatsServer(old, ''), /2\.8\.4; 2\.9 or later is needed/)
     await t.rejects(findNatsServer(odd, ''), /does not report a nats-server version/)
-    await t.rejects(findNatsServer(join(folder, 'none'), ''), /could not be run as nats-server/)
+    await t.rejects(findNatsServer(join(folder, 'none'), ''), /the nats-server binary .* could not be run/)
     t.strictSame(await findNatsServer(newer, ''), { path: newer, version: '2.11.3' })
     t.strictSame(await findNatsServer(undefined, `/nowhere:${folder}`), { path: newer, version: '2.11.3' })
 

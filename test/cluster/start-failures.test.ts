@@ -106,7 +106,7 @@ t.test("carillon dev: its configuration names a nats-server → its hosts use th
   const started = new CarillonProcess(t, words, { CARILLON_CONFIG: file })
   if (named !== undefined) process.env['CARILLON_NATS_SERVER'] = named
   t.same(await started.ended, { status: 1, signal: null })
-  t.match(started.err, /\/nowhere\/nats-server could not be run as nats-server/)
+  t.match(started.err, /the nats-server binary \/nowhere\/nats-server could not be run/)
 })
 
 t.test(

@@ -217,7 +217,7 @@ t.test('nats-server setup: CARILLON_NATS_SERVER names a missing program → refu
   const { top, messages, ready } = machine(t)
   fakeServer(join(top, 'bin/nats-server'), '2.10.0')
   await rejectsWith(t, ready([unwanted], join(top, 'none')), {
-    message: /^CARILLON_NATS_SERVER cannot be used: .*none could not be run as nats-server.* Correct it or unset it\.$/s
+    message: /^CARILLON_NATS_SERVER cannot be used: the nats-server binary .*none could not be run.* Correct it or unset it\.$/s
   })
   t.strictSame(messages, [])
 })

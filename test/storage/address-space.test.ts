@@ -69,7 +69,7 @@ t.test('table map: the next segment may not fit → one sentence says so before 
   t.equal(mapProblem(figures, 10_000, 32 * 1024 * 1024), undefined)
   t.match(
     mapProblem({ ...figures, lastPageNumber: 1_020_000 }, 10_000, 32 * 1024 * 1024),
-    /^the table has 3\.9 GiB and a memory map of 4\.0 GiB, [^\n]*: restart the host, [^\n]*ulimit -v/
+    /^the table uses 3\.9 GiB of its memory map of 4\.0 GiB, [^\n]*: restart the host, [^\n]*ulimit -v/
   )
 })
 

@@ -118,6 +118,6 @@ t.test('table check: truncated, on a full disk that overwrites in place → dama
 
 t.test('table check: its walk dies of SIGBUS on a full disk → no verdict until there is space', { skip }, async t => {
   const data = await truncatedTable(t, disk)
-  await whileFull(() => t.rejects(checkParts([data]), /may be truncated, but .* needs free space/))
+  await whileFull(() => t.rejects(checkParts([data]), /may be truncated, but .* because the disk is full/))
   t.match((await checkParts([data])).get(0), /is truncated/)
 })

@@ -74,7 +74,7 @@ void t.test('directory lock: several start at once, and each winner is killed �
 void t.test("directory lock: a holder without the kernel's lock is alive → refused; it is dead → taken over", async t => {
   const directory = t.testdir()
   const lock = DirectoryLock.take(directory)
-  t.throws(() => DirectoryLock.take(directory), /is in use by this very process/)
+  t.throws(() => DirectoryLock.take(directory), /is in use by the current process/)
   const path = join(directory, 'lock')
   const own = { ...(JSON.parse(readFileSync(path, 'utf8')) as object), isHeldByKernel: undefined }
   lock.release()

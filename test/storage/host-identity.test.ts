@@ -160,7 +160,10 @@ void t.test('I6: the epochs of a uid are used up → refused, so that none is th
   const file = join(directory, 'identity.json')
   const written = JSON.parse(readFileSync(file, 'utf8')) as object
   writeFileSync(file, JSON.stringify({ ...written, nextEpoch: fallbackEpochs - 1 }))
-  throwsWith(t, () => openIdentity(directory, terms()).takeEpoch(0), { name: 'RangeError', message: /used up/ })
+  throwsWith(t, () => openIdentity(directory, terms()).takeEpoch(0), {
+    name: 'RangeError',
+    message: /has used all of its \d+ epochs/
+  })
 })
 
 void t.test('age: a host without peers ends in any way, 3,000 times → one id, rising counters, and a small file', async t => {

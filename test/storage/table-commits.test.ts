@@ -11,7 +11,7 @@ import { fillDisk, mounted } from '../cluster/storage/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
 
 /** An error of LMDB itself has a number as its code. */
-const refused = { code: 'ENOSPC', message: /^the table needs \d+ bytes of free space, but has \d+$/ }
+const refused = { code: 'ENOSPC', message: /^the table needs \d+ bytes of free space, but only \d+ are available$/ }
 
 /** Changes of keys in no order. @param bytes undefined: erasures */
 function changesOf(from: number, length: number, bytes: number | undefined): TableChange[] {

@@ -40,7 +40,7 @@ export class AdminWindow {
     checkAbort(signal)
     if (this.hasRoom) return await this.#hold(work, timeoutMs)
     const limit = limits.clientCallsMax
-    if (this.#waiting.size >= limit) throw noRoom(`${limit} listings or admin requests are waiting, which is the limit`)
+    if (this.#waiting.size >= limit) throw noRoom(`the queue for listings and admin requests is full (${limit} are waiting)`)
     const untilMs = this.#clock.now() + timeoutMs
     const leftMs = (): number => Math.ceil(Math.max(untilMs - this.#clock.now(), timeoutMs * (1 - waitShare)))
     return await new Promise((resolve, reject) => {
@@ -87,5 +87,5 @@ export class AdminWindow {
 }
 
 function noRoom(why: string): Error {
-  return errorOf(fault('overloaded', `${why}: start fewer at once`, { outcome: 'refused' }))
+  return errorOf(fault('overloaded', `${why}: start fewer requests at the same time`, { outcome: 'refused' }))
 }

@@ -361,7 +361,9 @@ export class KeyOrder {
     if (this.#hasWarned) return
     this.#hasWarned = true
     const text = `an update or merge function took longer than ${this.#timeoutMs} ms, so later calls on its key were allowed to run first`
-    process.emitWarning(`${text}: do slow work outside it, or raise the client's timeoutMs`, { code: 'CARILLON_SLOW_FUNCTION' })
+    process.emitWarning(`${text}: do slow work outside the function, or raise the client's timeoutMs`, {
+      code: 'CARILLON_SLOW_FUNCTION'
+    })
   }
 
   #fail(call: KeyCall, why: Fault): void {
@@ -443,7 +445,7 @@ function shownKey(key: Key): string {
 
 function timedOut({ key, timeoutMs }: KeyCall): Fault {
   const what = `an earlier call on the key ${shownKey(key)} did not complete within ${timeoutMs} ms`
-  return fault('timeout', `${what}, so this one was not sent: try again`)
+  return fault('timeout', `${what}, so this call was not sent: try again`)
 }
 
 function batchTimedOut({ timeoutMs }: KeyCall): Fault {

@@ -81,7 +81,9 @@ export function checkedListing(options: KeysOptions): KeysOptions {
   flag('reverse', options.reverse)
   if (!listingLevels.includes(consistency)) throw bad('consistency', consistency, listingLevels.join(' or '))
   if (consistency === 'quorum' && options.strict === false)
-    throw badRequest('a listing with consistency quorum is always strict: leave out one of the two options')
+    throw badRequest(
+      'a listing with consistency quorum is always strict: remove { strict: false }, or use another consistency level'
+    )
   signalOf(options)
   if (limit !== undefined) wholeNumber('limit', limit, 0, Number.MAX_SAFE_INTEGER)
   if (pageSize !== undefined) wholeNumber('pageSize', pageSize, 1, limits.listPageMax)

@@ -113,7 +113,7 @@ async function oneOf<T>(key: UpdatedKey<T>, reading: Reading, given: UpdateOptio
   const merge = given ?? (await key.merge().catch(asRefusal))
   if (merge !== undefined) return merge(values)
   const detail =
-    `the key has ${values.length} concurrent values, and update() would keep one of them: ` +
+    `the key has ${values.length} concurrent values, and update() would keep only one of them: ` +
     'pass { merge } to combine them ({ merge: values => values[0] } keeps the newest and discards the others)'
   throw errorOf(fault('too_many_siblings', detail, { limit: 1, size: values.length, outcome: 'refused' }))
 }

@@ -79,7 +79,10 @@ export async function missingRing(
 export async function withOtherCluster(why: Fault, connection: ServerConnection, cluster: string): Promise<Fault> {
   const other = await otherCluster(connection, cluster)
   if (other === undefined) return why
-  return { ...why, detail: other.isCertain ? other.text : `${other.text}. If the name is right, ${why.detail}` }
+  return {
+    ...why,
+    detail: other.isCertain ? other.text : `${other.text}. If the cluster name is correct, the cause is that ${why.detail}`
+  }
 }
 
 /** Tries the way of data requests and of their replies: a host is asked to publish to an inbox. @returns undefined if it works */

@@ -90,7 +90,7 @@ export function tokenAt(
   timeout: number,
   signal?: AbortSignal
 ): Promise<string> {
-  const outdated = `there is no user ${user}, or its token was replaced after the certificate was issued: ask an admin for a new one`
+  const outdated = `there is no user ${user}, or its token was replaced after the certificate was issued: ask an admin for a new certificate`
   return new Promise((resolve, reject) => {
     const fail = (code: 'unauthorized' | 'unavailable', why: string): void =>
       reject(errorOf(fault(code, `${hostUrl} did not accept the certificate: ${why}`)))

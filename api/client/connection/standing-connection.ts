@@ -95,7 +95,7 @@ export class StandingConnection {
 
   /** Why the client could not reconnect, to be appended to an error's text; '' if no attempt has failed. */
   get failureText(): string {
-    return this.#failure === undefined ? '' : `; the last attempt to connect failed at ${this.#failure}`
+    return this.#failure === undefined ? '' : `; the last connection attempt failed for ${this.#failure}`
   }
 
   /** @throws {StoreError} no connection was established in time, or the credentials are refused */

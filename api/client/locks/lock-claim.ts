@@ -165,10 +165,7 @@ export class LockClaim {
     if (this.#state === 'releasing') return this.#next()
     const isNew = this.#state === 'taking'
     if (term.isOver)
-      return this.#retry(
-        0,
-        this.#fault('timeout', 'expired before the write that acquires or renews it had completed: raise its ttl')
-      )
+      return this.#retry(0, this.#fault('timeout', 'expired while it was still being acquired or renewed: raise its ttl'))
     this.#state = 'held'
     this.#term = term
     this.#expiry?.cancel()

@@ -123,7 +123,7 @@ t.test(
     await until('a failed handshake', () => client.failureText.includes('certificate'))
     await rejectsWith(t, client.ring(500), {
       code: 'unavailable',
-      message: /the last attempt to connect failed at .*certificate/
+      message: /the last connection attempt failed for .*certificate/
     })
     for (const name of ['caFile', 'certFile', 'keyFile'] as const) cpSync(next[name], own[name])
     await until('a new connection', () => client.current !== undefined)

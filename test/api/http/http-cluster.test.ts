@@ -392,5 +392,5 @@ t.test('no replica answers a listing → only one that has the option strict adv
   store.change('range-read', () => undefined)
   const [keys, locks] = [await ask('GET', '/api/v1/buckets/b/keys?strict=true&timeout=500'), await ask('GET', '/api/v1/locks')]
   fits(t, problemOf(keys), { code: 'quorum_unavailable', detail: /list without strict=true/ })
-  fits(t, problemOf(locks), { code: 'quorum_unavailable', detail: /: try again when its hosts are back$/ })
+  fits(t, problemOf(locks), { code: 'quorum_unavailable', detail: /: try again when the hosts of that partition are up$/ })
 })

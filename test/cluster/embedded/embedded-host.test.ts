@@ -75,7 +75,7 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
     const file = join(data, 'file')
     writeFileSync(file, '')
     const cases: readonly (readonly [HostOptions, string, RegExp])[] = [
-      [{ ...other, data: join(data, 'one') }, 'data_in_use', /is in use by this very process: stop that host first/],
+      [{ ...other, data: join(data, 'one') }, 'data_in_use', /is in use by the current process: stop that host first/],
       [{ ...other, data: join(data, 'x'), httpPort: port }, 'port_taken', /^port \d+ \(HTTP, httpPort\) is taken/],
       [{ ...other, data: join(data, 'x'), linksPort: port }, 'port_taken', /^port \d+ \(data thread 0, linksPort\) is taken/],
       [
@@ -95,9 +95,17 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
         /\(HTTP of data thread 1, httpThreadsPort\) is also used for HTTP, httpPort$/
       ],
       [{ ...other, data: join(file, 'x') }, 'data_unusable', /is not a directory: choose another one with data$/],
-      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere could not be run as nats-server/],
+      [
+        { ...other, data: join(data, 'x'), natsServer: '/nowhere' },
+        'nats_unusable',
+        /the nats-server binary \/nowhere could not be run/
+      ],
       // The failed start has released its directory.
-      [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere could not be run as nats-server/],
+      [
+        { ...other, data: join(data, 'x'), natsServer: '/nowhere' },
+        'nats_unusable',
+        /the nats-server binary \/nowhere could not be run/
+      ],
       [{ ...other, name: 'another', data: join(data, 'x') }, 'data_refused', /holds the data of host other/],
       [{ ...other, data: join(data, 'x'), busServers: ['nats://127.0.0.1:1'] }, 'nats_unusable', /busServers .* do not answer/]
     ]

@@ -66,7 +66,7 @@ t.test(
     await rejectsWith(t, openStore({ data, shared: true }), {
       name: 'HostStartError',
       code: 'data_in_use',
-      message: /this very process.*shared: true/
+      message: /the current process.*shared: true/
     })
     await rejectsWith(t, openStore({ data, shared: 'yes' } as never), { code: 'bad_request', message: /shared/ })
     await rejectsWith(t, openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })

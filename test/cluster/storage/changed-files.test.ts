@@ -131,7 +131,7 @@ t.test('embedded store: a start while the table is away → refused if the log h
   const [table, away] = [join(data, 'table'), join(top, 'away')]
   renameSync(table, away)
   await store.close()
-  await rejectsWith(t, open(data), { code: 'data_refused', message: /move the table back/ })
+  await rejectsWith(t, open(data), { code: 'data_refused', message: /put the table back/ })
   renameSync(away, table)
   const next = await reopen()
   t.equal(await valueIn(next, 'attic'), 'booked')
