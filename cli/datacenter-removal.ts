@@ -46,7 +46,7 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
   const heir = shown.heir === undefined ? '' : `; ${shown.heir} has taken over its consistent buckets`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
   if (shown.waits_for !== undefined) {
-    const remedy = `wait for ${shown.waits_for.join(', ')}, and run this again; or add --accept-loss`
+    const remedy = `wait for ${shown.waits_for.join(', ')} and run this command again, or add --accept-loss`
     throw new CommandFailure(`the consistent buckets of ${datacenter} are not served yet: ${remedy}`)
   }
   if (shown.heir !== undefined) await repairAfterLoss(terminal, cluster, true)
@@ -68,13 +68,13 @@ async function retire(
     const { cursor, waits_for: waitsFor } = shown
     const text =
       cursor === null
-        ? `${datacenter} has handed everything over: stop its hosts now, and it will be removed`
+        ? `${datacenter} has handed over all its data: stop its hosts now to complete the removal`
         : `${datacenter} no longer accepts writes; keep it running. Waiting for ${waitsFor.join(', ')}`
     if (text !== lastText) await (flags.json === true ? terminal.errors : terminal.output).write(`${text}\n`)
     lastText = text
     if (signal.aborted || clock.now() >= endMs)
       throw new CommandFailure(
-        `${datacenter} has not been removed yet, and does not accept writes: run this again, or cancel with --abort`
+        `${datacenter} has not been removed yet, and does not accept writes: run this command again, or cancel the removal with --abort`
       )
     await pause(clock, pollMs)
     if (cursor !== null) shown = await askAdmin(cluster, 'handover', { datacenter, cursor }, flags.timeout, 'stands')

@@ -35,7 +35,7 @@ export async function awaitPlan(
   if (isEarlier) await terminal.errors.write('warning: nothing was staged, so this is the result of the earlier plan\n')
   const beganMs = clock.now()
   const isInterrupted = 'id' in plan && (await follow(terminal, flags, cluster, plan))
-  if (isInterrupted) throw new CommandFailure('interrupted, but the plan continues on the hosts: carillon abort cancels the plan')
+  if (isInterrupted) throw new CommandFailure('interrupted, but the plan continues on the hosts: run carillon abort to cancel it')
   const undone = await undoneOf(terminal, flags, cluster, plan.changes)
   const seconds = Math.round((clock.now() - beganMs) / 100) / 10
   const moved = { replicas: before?.replicas_to_move ?? 0, bytes: before?.bytes_to_move ?? 0 }
@@ -50,7 +50,9 @@ export async function awaitPlan(
     await output.write(`done ${'id' in plan ? `in ${seconds} s` : 'already'}: ${what}\n`)
   }
   if (undone.length > 0)
-    throw new CommandFailure(`not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or a host is gone`)
+    throw new CommandFailure(
+      `not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or one of these hosts is no longer in the cluster`
+    )
 }
 
 /** @returns whether it was interrupted */

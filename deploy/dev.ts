@@ -126,7 +126,8 @@ export class DevCluster {
     if (taken !== undefined) throw new Error(`${taken}: stop the program that uses it, or choose other ports with --base-port`)
     await this.#checkLinkPorts()
     const full = this.hosts.filter(({ data }) => prepareData(data))
-    if (full.length > 0) this.#options.say(`the disk of ${full[0]!.data} is full: free some space, or writes will be refused`)
+    if (full.length > 0)
+      this.#options.say(`the disk of ${full[0]!.data} is full: writes will be refused until you free some space`)
     if (this.#isStopping) return
     for (const host of this.hosts) this.#launch(host)
     launched()

@@ -436,7 +436,7 @@ export class HostThreads {
     for (const [update, { argument, threads }] of Object.entries(this.#latest)) {
       if (!threads.includes(thread)) continue
       sendCommand(thread, update as UpdateName, argument, patience.stepMs).catch((error: Error) =>
-        this.#log.warn({ thread: name, error: error.message }, `a thread did not accept new ${update}`)
+        this.#log.warn({ thread: name, error: error.message }, `a restarted thread did not accept the latest ${update}`)
       )
     }
   }

@@ -130,7 +130,7 @@ async function run(
   if (!lock.isHeldByKernel)
     log.warn(
       { data: settings.data },
-      'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system that supports locks'
+      'the kernel cannot lock the data directory, so another container may start using the directory while this container is paused: install flock, and use a file system that supports locks'
     )
   for (const { key, value, text } of settingWarnings(settings)) log.warn({ [key]: value }, text)
   try {

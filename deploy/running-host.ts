@@ -313,7 +313,9 @@ export class RunningHost implements Host {
   /** Makes an embedded host serve the stores of other processes. @throws {HostStartError} */
   async share(): Promise<void> {
     await this.#threads?.takeGuests(true).catch((cause: Error) => {
-      throw new HostStartError('data_unusable', `${this.#settings.data} cannot hold a socket: ${cause.message}`, { cause })
+      throw new HostStartError('data_unusable', `a socket cannot be created in ${this.#settings.data}: ${cause.message}`, {
+        cause
+      })
     })
   }
 

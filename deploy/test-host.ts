@@ -129,7 +129,8 @@ const inspector: Behaviour<undefined, HostMessage, undefined, readonly ActorSyst
         .then(text => reply({ kind: 'host-metrics', host, text }))
         .catch((error: Error) => reply({ kind: 'refused', fault: fault('unavailable', error.message), epoch: '' }))
     } else {
-      const why = 'a test store has no process or machine of its own to report on: use openStore or startHost for this request'
+      const why =
+        'this request reports on a process or machine, which a test store does not have: use openStore or startHost for this request'
       reply({ kind: 'refused', fault: fault('bad_request', why), epoch: '' })
     }
   }

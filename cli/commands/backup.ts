@@ -160,7 +160,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
           if (error instanceof BackupDiskFull) throw new CommandFailure(error.message)
           if (!(error instanceof Interrupted)) throw error
           throw new CommandFailure(
-            `interrupted after ${figures.done} of ${figures.partitions} partitions: continue it with --resume`
+            `interrupted after ${figures.done} of ${figures.partitions} partitions: run the command again with --resume to continue`
           )
         } finally {
           await progress.end()

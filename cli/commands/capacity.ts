@@ -133,7 +133,7 @@ function estimateOf(plan: Flags, doubts: readonly string[]): CapacityEstimate {
     throw error
   }
   if (estimate !== undefined) return estimate
-  const tooLarge = 'the load needs more hosts than a cluster may have (4,096): use larger hosts, or several clusters'
+  const tooLarge = 'the load needs more than 4,096 hosts, which is the limit for a cluster: use larger hosts, or several clusters'
   throw new CommandFailure([tooLarge, ...doubts].join('. '))
 }
 
@@ -318,7 +318,7 @@ const overBudgetTexts = Object.freeze({
 
 function warningsOf({ plan, hosts, host }: CapacityEstimate): string[] {
   const pairBytes = plan.keyBytes + plan.valueBytes
-  const tooLarge = `By default, hosts refuse pairs of over ${bytesText(limits.pairBytesDefault)}: raise pairBytesMax.`
+  const tooLarge = `By default, hosts refuse key-value pairs larger than ${bytesText(limits.pairBytesDefault)}: raise pairBytesMax.`
   return [
     ...(plan.growthPerYear > 0 && plan.years === 0 ? ['--growth-per-year has no effect without --years.'] : []),
     ...(hosts > hostsAdvisedMax ? [tooManyHosts] : []),

@@ -35,7 +35,8 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--san <NAMES>', 'comma-separated names and addresses to add to every host certificate', addressesOf)
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, daysMax).default(daysDefault))
     .action(async (directory: string, { hosts = [], user: users = [], cluster, san = [], days }: Flags) => {
-      if (hosts.length === 0 && users.length === 0) throw new UsageError('there is nothing to create: give --hosts or --user')
+      if (hosts.length === 0 && users.length === 0)
+        throw new UsageError('no hosts or users were specified: give --hosts or --user')
       if (hosts.length === 0) refuseUnused(command, ['--san'], 'without --hosts')
       const warn = (text: string): void => void terminal.errors.write(`warning: ${text}\n`)
       const made = await makeCertificates({ directory, hosts, names: san, users, cluster, days, warn }).catch((error: Error) => {

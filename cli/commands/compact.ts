@@ -85,7 +85,7 @@ async function compact(terminal: Terminal, cluster: Cluster, flags: Flags): Prom
   const ignored = (['packing', 'divide'] as const).find(name => flags[name] !== undefined && begun[name] !== flags[name])
   if (ignored !== undefined)
     throw new CommandFailure(
-      `the host that answered does not support --${ignored}, and started a plain compaction: specify a newer host in --servers`
+      `the host that answered does not support --${ignored}, and started a compaction without that option: specify a newer host in --servers`
     )
   const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
   const { host, bytes_before: before, bytes_after: after, error } = ended

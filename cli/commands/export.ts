@@ -73,7 +73,7 @@ export function define(command: Command, terminal: Terminal): void {
           }
           if (counts.failed > 0) throw new CommandFailure(`${counted(counts.failed, 'key')} could not be read`)
           if (signal.aborted) throw new CommandFailure('interrupted: the export is incomplete')
-          if (work.coverage < 1) throw new CommandFailure('the export is incomplete: run it again when the hosts are back')
+          if (work.coverage < 1) throw new CommandFailure('the export is incomplete: run it again when the hosts are available')
         }),
       flags.json !== true
     )

@@ -214,7 +214,7 @@ async function run(
   }
   if (signal.aborted)
     throw new CommandFailure(
-      `interrupted after ${counted(counts.read, 'pair')}: writes in flight have completed, and the rest was not read`
+      `interrupted after ${counted(counts.read, 'pair')}: writes in flight have completed, and the rest of the input was not read`
     )
   if (counts.refused > 0) throw new CommandFailure(`${counts.refused} of ${counts.stored + counts.refused} pairs were refused`)
 }

@@ -153,7 +153,7 @@ async function describeIfRunning(
     const fault = faultOf(error)
     if (fault?.code === 'unauthorized')
       throw new Error(
-        `the cluster refuses the credentials that the new host would get (${fault.detail}): fetch the folder of a running host, and specify it with --from`,
+        `the cluster refuses the credentials that the new host would get (${fault.detail}): copy the folder of a running host to this machine, and specify it with --from`,
         { cause: error }
       )
     warn(`the cluster did not answer, so only the files were checked for names and addresses in use: ${(error as Error).message}`)

@@ -159,7 +159,7 @@ function change(
   { bucket, ...flags }: AdminFlags & BucketFlag
 ): Promise<void> {
   const key = textOfKey(Buffer.from(bytes))
-  if (key === undefined) throw new UsageError('a key with jobs must be text: enter it as shown by carillon jobs')
+  if (key === undefined) throw new UsageError('the key of a job must be text: enter the key as shown by carillon jobs')
   return withCluster(terminal, flags, async cluster => {
     const job = await askAdmin(cluster, `job-${verb}`, { bucket, key, name }, flags.timeout, 'id')
     const text = `the job ${name} of ${keyLine(bytes)} in ${job.bucket} ${done}\n`
@@ -192,7 +192,8 @@ async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, stat
       })
     } catch (error) {
       await progress.end()
-      if (sums.changed > 0) await terminal.errors.write(`at least ${changedText(verb, sums)}: run it again for the rest\n`)
+      if (sums.changed > 0)
+        await terminal.errors.write(`at least ${changedText(verb, sums)}: run the command again for the remaining jobs\n`)
       throw error
     }
     await progress.end()

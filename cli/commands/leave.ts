@@ -53,6 +53,6 @@ async function abortLeaves(terminal: Terminal, flags: Flags, cluster: Cluster, h
     )
   const plan = await orderPlan(cluster, 'abort', {}, flags.timeout)
   for (const { host } of named.filter(change => !open.includes(change)))
-    await terminal.errors.write(`warning: ${host} has already given up its place on the ring, and will still leave\n`)
+    await terminal.errors.write(`warning: ${host} has already been taken out of the ring, so its departure cannot be cancelled\n`)
   return printBrief(terminal, flags, cluster, plan)
 }

@@ -158,7 +158,8 @@ async function follow(terminal: Terminal, cluster: Cluster, flags: Flags): Promi
       const later = { since: `${Math.ceil((ageMs ?? 0) / 1_000)}s`, limit: limits.logLinesShownMax }
       const answer = await search(cluster, flags, ageMs === undefined ? {} : later)
       await print(terminal, flags, followed.take(answer, askedMs, ageMs))
-      if (answer.more && ageMs !== undefined) await note(terminal, 'some lines were left out, because there are too many')
+      if (answer.more && ageMs !== undefined)
+        await note(terminal, 'some log lines were left out, because there were too many to show')
       const silentNow = followed.silent.join(', ')
       if (silentNow !== silent) await noteSilent(terminal, followed.silent)
       silent = silentNow

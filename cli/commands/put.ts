@@ -93,7 +93,7 @@ async function bounded(chunks: AsyncIterable<Uint8Array>, what: string): Promise
   const bytes = await collectBytes(chunks, limits.pairBytesCeiling)
   if (bytes === undefined)
     throw new CommandFailure(
-      `${what} has more than ${limits.pairBytesCeiling} bytes, the most that any cluster accepts: split the value`
+      `${what} has more than ${limits.pairBytesCeiling} bytes, which is the largest size that a cluster can be configured to accept: split the value`
     )
   return bytes
 }

@@ -106,7 +106,7 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 function checkFlags(command: Command, path: string | undefined, flags: Flags): void {
-  if (path === undefined && flags.close !== true) throw new UsageError('DIR is missing: name the directory of the backup')
+  if (path === undefined && flags.close !== true) throw new UsageError('DIR is missing: specify the backup directory')
   if (path === undefined) refuseUnused(command, ['--cut'], 'without DIR')
   if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
     throw new UsageError('--close does not restore anything: remove --dry-run, --as-new and --keep-open')
@@ -188,7 +188,7 @@ async function restore(
 ): Promise<RestoreRun> {
   const isDry = flags.dryRun === true
   const onWait = (ms: number): void =>
-    warn(`a request got no answer: waiting ${Math.ceil(ms / 1_000)} s, until it can no longer take effect`)
+    warn(`a request was not answered: waiting ${Math.ceil(ms / 1_000)} s for it to expire, so that it cannot be applied later`)
   const run = new RestoreRun(requests, directory, terminal.clock, { ...optionsOf(flags), onWait }, refusal => {
     const refusals = figures[refusal.outcome]
     if (refusals <= refusalsShown) progress.say(refusalText(refusal, flags.json === true, isDry))
@@ -200,7 +200,7 @@ async function restore(
     doneUnits: figures.records,
     text: `${figures.records} of ${records} records, ${figures.failed} failed${run.jobs.pointers === 0 ? '' : `, ${counted(run.jobs.pointers, 'job')}`}`
   }))
-  if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
+  if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when the backup was made`)
   const warn = (warning: string): void =>
     progress.say(flags.json === true ? JSON.stringify({ warning }) : `warning: ${printable(warning)}`)
   for (const dc of away)
@@ -222,7 +222,7 @@ async function restore(
   if (signal.aborted) return run
   if (figures.failed > 0)
     throw new CommandFailure(
-      `${counted(figures.failed, 'record')} could not be ${isDry ? 'compared' : 'restored, and the restore stays open'}: run it again when the hosts are healthy`
+      `${counted(figures.failed, 'record')} could not be ${isDry ? 'compared' : 'restored, and the restore stays open'}: run the command again when the hosts are healthy`
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(

@@ -436,7 +436,9 @@ async function scenarioOf(file: string): Promise<Scenario> {
   try {
     return JSON.parse(textOfFileBytes(await readFile(file))) as Scenario
   } catch (error) {
-    throw new CommandFailure(`${file} contains no scenario: ${error instanceof Error ? error.message : String(error)}`)
+    throw new CommandFailure(
+      `${file} does not contain a valid scenario: ${error instanceof Error ? error.message : String(error)}`
+    )
   }
 }
 

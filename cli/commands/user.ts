@@ -110,7 +110,7 @@ export function change(
     for (const warning of warnings) await terminal.errors.write(`warning: ${printable(warning)}\n`)
     if (unconfirmed.length > 0)
       await terminal.errors.write(
-        `not confirmed by ${unconfirmed.join(', ')}: they will apply the change when they are reachable again\n`
+        `not confirmed by ${unconfirmed.join(', ')}: these hosts will apply the change when they are reachable again\n`
       )
   })
 }

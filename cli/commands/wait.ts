@@ -159,7 +159,9 @@ function verdictOf({ hosts, defaults, buckets }: CheckupShown, about: ClusterSho
         .filter(({ pending, oldest_ms: oldestMs }) => pending > 0 && (oldestMs === null || oldestMs > calmMs))
         .map(({ target, pending }) => `${host} is holding ${counted(pending, 'write')} for ${target}`)
     ),
-    ...buckets.filter(({ resizing }) => resizing !== undefined).map(({ bucket }) => `bucket ${bucket} is changing its n`)
+    ...buckets
+      .filter(({ resizing }) => resizing !== undefined)
+      .map(({ bucket }) => `bucket ${bucket} is changing its replication factor (n)`)
   ]
   const warnings = buckets.flatMap(bucket => {
     const text = shortageOf(bucket)

@@ -69,7 +69,7 @@ export function tokenIn(name: string, path: string): string {
   const [other] = /[^\x21-\x7e]/u.exec(token) ?? []
   if (other !== undefined)
     throw new UsageError(
-      `${name} names ${path}, which contains the character ${codeOf(other)}, which is not valid in a token: copy it again.`
+      `${name} names ${path}, which contains the character ${codeOf(other)}, which is not valid in a token: copy the token again.`
     )
   return token
 }

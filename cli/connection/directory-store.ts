@@ -68,9 +68,12 @@ export async function openDirectory(path: string, terminal: Terminal, flags: Dir
     const say = (remark: string) =>
       terminal.errors.write(`${flags.json === true ? JSON.stringify({ remark }) : printable(remark)}\n`)
     if (isNew) await say(`created a new store in ${data}`)
-    if (ids.length === 0 && given.size > 0) await say(`warning: the store in ${data} is not encrypted, so the keys are not used`)
+    if (ids.length === 0 && given.size > 0)
+      await say(`warning: the store in ${data} is not encrypted, so the encryption keys are ignored`)
     if (flags.pairBytesMax !== undefined && flags.pairBytesMax !== parts.client.pairBytesMax)
-      await say(`warning: the store is running, so its limit of ${parts.client.pairBytesMax} bytes applies`)
+      await say(
+        `warning: the store is already open, so --pair-bytes-max is ignored and the existing limit of ${parts.client.pairBytesMax} bytes applies`
+      )
     return parts
   } catch (error) {
     if (error instanceof HostStartError) throw new CommandFailure(refusalText(error, data, missing))
@@ -89,7 +92,7 @@ function checkOwner(data: string): void {
   const owner = isVolume ? (statSync(stateFile(data, 'identity'), { throwIfNoEntry: false })?.uid ?? self) : directory.uid
   if (owner !== self)
     throw new CommandFailure(
-      `${data} belongs to user ${owner}, and this command runs as user ${self}: run it as the owner, such as with sudo -u '#${owner}'`
+      `${data} belongs to user ${owner}, and this command runs as user ${self}: run the command as the owner, for example with sudo -u '#${owner}'`
     )
 }
 
@@ -131,7 +134,7 @@ async function givenKeys(flags: DirectoryFlags, environment: ClientEnvironment):
 /** @param missing ids of keys that the records need. A command that joins a holder needs none, so they are not checked earlier */
 function refusalText({ code, message, holder }: HostStartError, data: string, missing: readonly string[]): string {
   if (code === 'data_in_use' && holder !== undefined)
-    return `${data} is in use by ${holder}, which does not share it: stop that program, or let it call openStore with shared: true. For a host, use --servers`
+    return `${data} is in use by ${holder}, which does not share it: stop that program, or change it to call openStore with shared: true. If the program is a Carillon host, connect with --servers`
   if (code === 'data_refused' && missing.length > 0)
     return `the store in ${data} is encrypted, and key ${missing.join(' and key ')} was not given: pass the program's keys with --storage-keys-file or CARILLON_STORAGE_KEYS`
   return message

@@ -109,7 +109,7 @@ export class HostRequests {
       const outcome = await Promise.race([sent, this.#silenceOf(host, sent)])
       if (outcome !== 'silent' && 'reply' in outcome) return outcome.reply
       if (outcome !== 'silent' && outcome.error.code !== 'timeout') throw outcome.error
-      const detail = `${unanswered(host, name, request)}: check whether it was carried out before you repeat it`
+      const detail = `${unanswered(host, name, request)}: check whether the request took effect before you repeat it`
       throw errorOf(fault('timeout', detail, { outcome: 'indeterminate' }))
     }
   }

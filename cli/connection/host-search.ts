@@ -189,7 +189,7 @@ export class HostSearch {
   fellSilent(contact: HostContact): void {
     const at = this.contacts.indexOf(contact)
     if (at >= 0) this.contacts.push(...this.contacts.splice(at, 1))
-    this.#markSilent({ server: contact.server, why: 'it answered before, but no longer does' })
+    this.#markSilent({ server: contact.server, why: 'it has stopped answering' })
   }
 
   async close(): Promise<void> {

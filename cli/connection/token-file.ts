@@ -26,7 +26,9 @@ export class TokenFile {
     if (/(?:^|\/)$/.test(given) || old?.isFile() === false)
       throw new UsageError(`--out names "${given}", which is not a file: specify a file`)
     if (!mayReplace && old !== undefined && old.size > 0)
-      throw new UsageError(`--out names ${given}, which may hold another token: delete it, or choose another file`)
+      throw new UsageError(
+        `--out names ${given}, which is not empty and may contain another token: delete the file, or choose another one`
+      )
     const temporary = `${path}.${randomUUID()}`
     let prepared: TokenFile | undefined
     try {

@@ -56,7 +56,7 @@ export class ByteReader {
       value += (byte & 0x7f) * 2 ** shift
       if (byte < 0x80) return value
     }
-    throw new DamagedDump(`there is an invalid number before byte ${this.position}: the file is damaged, so make a new one`)
+    throw new DamagedDump(`there is an invalid number before byte ${this.position}: the file is damaged, so create it again`)
   }
 
   /**
@@ -84,7 +84,7 @@ export class ByteReader {
   async #next(countMax: number): Promise<Buffer> {
     if (await this.isAtEnd())
       throw new DamagedDump(
-        `it ends in the middle of a value, after ${this.position} bytes: the file is incomplete, so fetch it again`
+        `it ends in the middle of a value, after ${this.position} bytes: the file is incomplete, so copy or download it again`
       )
     return this.#consume(Math.min(countMax, this.#chunk.length - this.#at))
   }

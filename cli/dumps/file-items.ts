@@ -62,7 +62,8 @@ export async function* fileItems(
   const stream = await unzipped(file.open(), headBytes)
   // An empty file has no format, and so fits all options. But a binary dump has a header even if it has no pairs.
   if (stream.head.length === 0) {
-    if (from === 'redis' || from === 'nats') throw new UnreadableForm('it is empty, so the dump is incomplete: make it again')
+    if (from === 'redis' || from === 'nats')
+      throw new UnreadableForm('the file is empty, so the dump is incomplete: make a new dump')
     return
   }
   const format = from ?? binaryFormatOf(stream.head)

@@ -31,8 +31,8 @@ async function* inflated(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
     if (!code.startsWith('Z_')) throw error
     throw new UnreadableForm(
       code === 'Z_BUF_ERROR'
-        ? 'its gzip data is truncated: the file is incomplete, so fetch it again'
-        : `its gzip data is damaged (${message}): fetch it again`
+        ? 'its gzip data is truncated: the file is incomplete, so copy or download it again'
+        : `its gzip data is damaged (${message}): copy or download the file again`
     )
   }
 }

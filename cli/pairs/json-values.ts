@@ -46,7 +46,7 @@ export async function* valuesOf(chunks: AsyncIterable<Uint8Array>, valueBytesMax
     }
     if (value.isOpen) value.bytes.add(bytes.subarray(start))
   }
-  if (isInArray) throw new UnreadableForm('its JSON array is not closed: the file is incomplete, so fetch it again')
+  if (isInArray) throw new UnreadableForm('its JSON array is not closed: the file is incomplete, so copy or download it again')
   if (value.isOpen) yield value.close()
 }
 

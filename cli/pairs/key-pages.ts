@@ -51,7 +51,9 @@ export async function* keyPages(cluster: Cluster, pace: RatePace, options: Listi
     next?.catch(() => {})
     yield page
     if (isStuck)
-      throw new CommandFailure('the listing is stuck, because the cluster returned the same cursor twice: start it again')
+      throw new CommandFailure(
+        'the listing cannot continue, because the cluster returned the same cursor twice: run the command again'
+      )
   }
 }
 
@@ -104,5 +106,5 @@ function keyOfEntry(entry: unknown): Uint8Array {
 /** A sentence about the partitions that the listing missed; undefined if it is complete. */
 export function gapSentence(coverage: number): string | undefined {
   if (coverage >= 1) return undefined
-  return `incomplete: ${percentOf(coverage)} of the partitions answered, so keys may be missing`
+  return `incomplete: only ${percentOf(coverage)} of the partitions answered, so keys may be missing`
 }

@@ -171,7 +171,7 @@ function valueOfMembers(members: JsonMembers, key: string | undefined): { value:
   const encoded = textOf(members, 'value_base64', key)
   const contentType = textOf(members, 'content_type', key)
   if (contentType !== undefined && !isContentType(contentType)) {
-    throw new BadLine(`"content_type" has to be a media type of at most ${limits.contentTypeCharactersMax} characters`, key)
+    throw new BadLine(`"content_type" must be a media type of at most ${limits.contentTypeCharactersMax} characters`, key)
   }
   if (encoded === undefined) {
     if (value === undefined) throw new BadLine('"value" is missing: each line must have the form {"key": "…", "value": …}', key)

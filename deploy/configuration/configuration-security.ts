@@ -62,7 +62,7 @@ export function securityProblems(
   const login = logins.at(-1) ?? 'busUser'
   if (logins.length > 1) refuse(login, `${logins.map(keyOf).join(' and ')} cannot be used together: set only one.`)
   else if (login !== 'busUser' && checked.busServers.length === 0)
-    refuse(login, `${keyOf(login)} has no effect without bus.servers: set that as well.`)
+    refuse(login, `${keyOf(login)} has no effect without bus.servers: set bus.servers as well.`)
   if ((checked.busTlsCert === '') !== (checked.busTlsKey === ''))
     refuse(
       checked.busTlsCert === '' ? 'busTlsCert' : 'busTlsKey',
@@ -70,7 +70,7 @@ export function securityProblems(
     )
   const busTls = (['busTlsCa', 'busTlsCert', 'busTlsHandshakeFirst'] as const).find(name => Boolean(checked[name]))
   if (busTls !== undefined && checked.busServers.length === 0)
-    refuse(busTls, `${keyOf(busTls)} has no effect without bus.servers: set that as well.`)
+    refuse(busTls, `${keyOf(busTls)} has no effect without bus.servers: set bus.servers as well.`)
   const parts = (['tlsCa', 'tlsCert', 'tlsKey'] as const).filter(name => checked[name] === '')
   if (parts.length > 0 && parts.length < 3)
     refuse(

@@ -327,7 +327,10 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
   if (checked.autoscaleRemoves === 'any' && checked.autoscale !== 'event' && checked.autoscale !== 'off')
     refuse('autoscaleRemoves', `the value \`highest\` if \`autoscale.by\` is ${checked.autoscale}`)
   if (checked.replaces === checked.name)
-    refuse('replaces', 'the name of another host: a host that has lost its disk returns to its own place without this setting')
+    refuse(
+      'replaces',
+      'the name of another host: a host that has lost its disk does not need this setting to rejoin under its own name'
+    )
   else if (checked.replaces !== '' && checked.join.length === 0)
     refuse('replaces', 'empty unless `join` names running hosts, since this host would otherwise create a new cluster')
   refuseGateways(checked, refuse)

@@ -25,5 +25,8 @@ export function settingWarnings(given: HostSettings): { key: string; value: numb
       return { key, value: given[name], text: `${key} is less than ${text}` }
     })
   if (!given.healToTwo || given.healAfterMs > 0) return small
-  return [...small, { key: 'healAfterMs', value: 0, text: 'healToTwo has no effect while healAfterMs is 0: set that too' }]
+  return [
+    ...small,
+    { key: 'healAfterMs', value: 0, text: 'healToTwo has no effect while healAfterMs is 0: set healAfterMs as well' }
+  ]
 }

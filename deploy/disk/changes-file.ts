@@ -34,7 +34,7 @@ export function takeSavedChanges(place: ChangesPlace, log: Log): SavedChanges | 
     rmSync(path)
     file = JSON.parse(gunzipSync(bytes).toString()) as ChangesFile
   } catch (error) {
-    log.warn({ path, error: String(error) }, 'the saved list of changes cannot be read: feeds may have to start over')
+    log.warn({ path, error: String(error) }, 'the saved list of changes cannot be read: feeds may have to deliver all keys again')
     return undefined
   }
   const isNext = place.isContinued && file.generation + 1 === place.generation

@@ -43,7 +43,7 @@ export function departureOf(directory: string, uid: number): string | undefined 
     ?.members.find(member => member.uid === uid)?.state
   if (state === undefined || !isGone(state)) return undefined
   const what = state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
-  return `it ${what}. To let it join again, move ${directory} elsewhere, or use another directory`
+  return `it ${what}. To rejoin as a new host, move ${directory} elsewhere, or use another directory`
 }
 
 /** As `departureOf`, for a host that has just ended, and only if an operator removed it. After healing, it may start again. */
@@ -70,7 +70,7 @@ export function unspokenOf(directory: string, uid: number, release: string): str
     version,
     others.map(member => member.version)
   )
-  return why === undefined ? undefined : `this build cannot run it: ${why}`
+  return why === undefined ? undefined : `this version of Carillon cannot run in the cluster: ${why}`
 }
 
 /** Why a host must not start in this datacenter: its data belongs to the ring of another one. Undefined if it may start. */
@@ -79,7 +79,7 @@ export function relocationOf(directory: string, uid: number, dc: string): string
     .load()
     ?.members.find(member => member.uid === uid)?.dc
   if (before === undefined || before === dc) return undefined
-  return `dc is ${dc}, but its data belongs to the ring of datacenter ${before}. Set dc back to ${before}, or make the host leave and join ${dc} with an empty directory`
+  return `dc is ${dc}, but its data belongs to the ring of datacenter ${before}. Set dc back to ${before}, or have the host leave the cluster and then join ${dc} with an empty directory`
 }
 
 /**

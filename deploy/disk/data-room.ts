@@ -52,10 +52,12 @@ function failureOf(error: unknown, path: string, option: string): HostStartError
   const unusable = (text: string): HostStartError =>
     new HostStartError('data_unusable', `${text}, or choose another directory with ${option}`, { cause: error })
   if (is('ENOSPC', 28)) return full(`the disk of ${path} is full: free some space`)
-  if (is('EDQUOT', 122)) return full(`the disk quota for ${path} is used up: free some space, or raise it`)
+  if (is('EDQUOT', 122)) return full(`the disk quota for ${path} is used up: free some space, or raise the quota`)
   if (is('EROFS', 30)) return unusable(`${path} is on a read-only file system: mount it read-write`)
   if (is('EACCES', 'EPERM', 13, 1))
-    return unusable(`this user may not write to ${path}: change its owner to user ${process.getuid?.() ?? ''}`)
+    return unusable(
+      `the current user has no permission to write to ${path}: change its owner to user ${process.getuid?.() ?? ''}`
+    )
   if (is('ENOTDIR', 'EEXIST'))
     return new HostStartError('data_unusable', `${path} is not a directory: choose another one with ${option}`, { cause: error })
   return undefined

@@ -75,7 +75,7 @@ export class NeededKeys {
     const missing = this.#ids.filter(id => !given.has(id))
     if (missing.length > 0)
       throw new Error(
-        `its records are encrypted under ${missing.length === 1 ? 'the key' : 'the keys'} ${missing.join(', ')}, which storage.keys does not contain: add the missing keys after the current one`
+        `its records are encrypted with ${missing.length === 1 ? 'the key' : 'the keys'} ${missing.join(', ')}, which storage.keys does not contain: add the missing keys after the current one`
       )
   }
 

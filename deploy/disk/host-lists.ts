@@ -64,7 +64,10 @@ async function divide(store: LmdbStore, terms: DivisionTerms, { directory, ident
   const bytes = division.lists.reduce((sum, list) => sum + list.bytes, 0)
   const fields = { threads: terms.to.threads, formerly: terms.from.threads, bytes }
   const warn = (why: string): void =>
-    log.warn(fields, `the lists of changes cannot be converted to the new number of threads, so consumers may get a gap: ${why}`)
+    log.warn(
+      fields,
+      `the lists of changes cannot be converted to the new number of threads, so consumers may have to read all keys again: ${why}`
+    )
   const disk = diskUseAt(directory)
   if (disk.bytes > 0 && disk.bytes - disk.used <= roomFactor * bytes) return warn('the disk has too little free space for a copy')
   log.info(fields, 'the number of data threads has changed: dividing the lists of changes among them')

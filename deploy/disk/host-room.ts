@@ -56,7 +56,7 @@ export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling
   const [taken] = hasPorts ? await takenPorts(host, spelled) : []
   if (taken !== undefined) throw new HostStartError('port_taken', taken)
   if (prepareData(host.data, spelled('data')))
-    log.warn({ data: host.data }, 'the disk is full: free some space, or writes will be refused')
+    log.warn({ data: host.data }, 'the disk is full: writes will be refused until you free some space')
   const threads = dataThreadsOf(host)
   const needed = addressBytesOf(threads)
   spareAddressSpace()

@@ -64,7 +64,7 @@ export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
   assert(copiesIn(data).length === 1 && !existsSync(tableDirectory(data)), 'a host returns with no records, and one copy aside')
   log.warn(
     { formerly: row.uid, folder: copy, bytes: bytesOf([copy]) },
-    'the cluster has healed without this host, so it rejoins as a new, empty member: its old data has been set aside, and may be deleted'
+    'the cluster removed this host while it was unavailable, so it rejoins as a new, empty member: its old data has been set aside, and may be deleted'
   )
 }
 

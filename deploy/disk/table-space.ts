@@ -180,7 +180,7 @@ export class TableSpace {
       const refusal = this.#refusal(divides)
       if (refusal !== undefined && divides) throw new Error(refusal.detail)
       if (refusal !== undefined)
-        return log.warn({}, `packing is ${begun.packing}, but the file cannot be shrunk: ${refusal.detail}`)
+        return log.warn({}, `packing is ${begun.packing}, but the table file cannot be shrunk: ${refusal.detail}`)
     }
     const left = 1 - this.#last!.done_share
     if (divides)
@@ -208,7 +208,7 @@ export class TableSpace {
   /** @param share of the compaction of the whole table */
   async #copy(what: Pick<CompactionOptions, 'part' | 'division'>, share: number): Promise<void> {
     const { writer, log, tellStores } = this.#parts
-    const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the end of the compaction is delayed: ${detail}`)
+    const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the compaction cannot finish yet: ${detail}`)
     const compaction = writer.compact({ tellStores, stalled, ...what })
     this.#running = { compaction, share }
     await compaction.done.finally(() => (this.#running = undefined))
@@ -261,7 +261,7 @@ export class TableSpace {
     if (writer.parts.length > 0)
       return this.#roomRefusal(Math.max(...this.partSizes.map(({ usedBytes }) => usedBytes)), 'a part of the table')
     const partitions = divides ? this.#partitions : 0
-    if (partitions === undefined) return fault('unavailable', 'the host does not know its cluster yet: try again later', refused)
+    if (partitions === undefined) return fault('unavailable', 'the host has not joined its cluster yet: try again later', refused)
     const parts = this.#partsFor(partitions)
     const short = this.#roomRefusal(writer.usedBytes + parts * emptyPartBytes, 'the table')
     if (short !== undefined) return short

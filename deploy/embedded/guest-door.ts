@@ -137,7 +137,7 @@ export class GuestDoor {
     const { host, pid, version } = this.#settings
     const isFull = this.#guests.size >= limits.embeddedStoresMax
     const why = isFull
-      ? `${this.#guests.size} stores are open, which is the limit: close one`
+      ? `${this.#guests.size} stores are already open, which is the maximum: close one of them first`
       : wireRefusal(hello.version, [version])
     if (why !== undefined) {
       this.#failed({ why }, 'refused a connection to the shared store')

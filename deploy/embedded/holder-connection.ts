@@ -38,7 +38,7 @@ export class HolderConnection {
         const silent = systemClock.after(welcomeMsMax, () => socket.destroy())
         socket.on('error', (cause: NodeJS.ErrnoException) => {
           if (absenceCodes.includes(cause.code)) return
-          reject(new HostStartError('failed', `the shared store in ${data} cannot be joined: ${cause.message}`, { cause }))
+          reject(new HostStartError('failed', `cannot connect to the shared store in ${data}: ${cause.message}`, { cause }))
         })
         socket.once('close', () => (silent.cancel(), resolve(undefined)))
         receivePackets(socket, packet => {
@@ -48,7 +48,9 @@ export class HolderConnection {
           else
             socket.destroy(
               new Error(
-                packet.kind === 'refusal' ? packet.why : `the process that holds it sent an unexpected ${packet.kind} packet`
+                packet.kind === 'refusal'
+                  ? packet.why
+                  : `the process that holds the store sent an unexpected ${packet.kind} packet`
               )
             )
         })

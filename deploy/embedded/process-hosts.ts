@@ -37,7 +37,10 @@ export async function useHost(settings: OpenSettings): Promise<HostUse> {
   const host = hosts.get(key) ?? start(key, settings)
   const { thread, terms } = host
   if (host.stores >= limits.embeddedStoresMax)
-    throw new HostStartError('data_in_use', `${host.stores} stores are open on ${data}, which is the limit: close one`)
+    throw new HostStartError(
+      'data_in_use',
+      `${host.stores} stores are open on ${data}, which is the maximum: close one of them first`
+    )
   host.stores += 1
   const release = async () => (--host.stores === 0 ? await thread.stop() : undefined)
   const opened = await thread.opened

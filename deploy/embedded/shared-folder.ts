@@ -62,7 +62,7 @@ export async function withSocketPath<T>(data: string, use: (path: string) => Pro
     // The path in TMPDIR may be too long itself.
     short = mkdtempSync('/tmp/carillon-')
   } catch (cause) {
-    const text = `${path} is over the limit of ${socketPathBytesMax} bytes for a socket, and /tmp cannot hold a link to it: choose a shorter path`
+    const text = `${path} is over the limit of ${socketPathBytesMax} bytes for a socket path, and a shorter link to it cannot be created in /tmp: choose a shorter path`
     throw new HostStartError('data_unusable', text, { cause })
   }
   try {
@@ -100,7 +100,7 @@ export function removeSocket(data: string): void {
 export function electHolder(data: string): number | undefined {
   const locked = lockFile(join(folderOf(data), 'holder'))
   if (locked !== 'unsupported') return locked === 'busy' ? undefined : locked
-  const text = `the kernel cannot lock ${data}, which shared: true needs: install flock, and use a local file system`
+  const text = `shared: true requires a file lock, but ${data} cannot be locked: install flock, and use a local file system`
   throw new HostStartError('data_unusable', text)
 }
 

@@ -166,7 +166,7 @@ export class HostRecorder {
     if (refused.length > 0)
       return fault(
         'bad_request',
-        `${refused.join(', ')} cannot be recorded, because its actions cannot be replayed: leave it out`
+        `${refused.join(', ')} cannot be recorded, because the recording could not be replayed: record only other actors`
       )
     const withActors = found.filter(({ recorded }) => recorded.length > 0)
     if (withActors.length > 0) return withActors
@@ -183,7 +183,7 @@ export class HostRecorder {
         const answer = await order(thread.name, { what: 'beat' })
         if (answer === undefined) return await this.#end(recording, `the thread ${thread.name} was replaced`)
         thread.late = clock.now() - askedMs > lateMs ? thread.late + 1 : 0
-        if (thread.late >= lateMax) await this.#end(recording, `the thread ${thread.name} did not keep up with its work`)
+        if (thread.late >= lateMax) await this.#end(recording, `the thread ${thread.name} could not keep up with its work`)
       } catch (error) {
         await this.#end(recording, errorText(errorOf(error)))
       }

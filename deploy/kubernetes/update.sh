@@ -26,7 +26,7 @@ await() {
   shift
   echo "waiting until $what"
   until "$@"; do
-    [ "$(date +%s)" -lt "$end" ] || fail "gave up after $within s of waiting until $what: fix the cause, then run this again"
+    [ "$(date +%s)" -lt "$end" ] || fail "timed out after $within s while waiting until $what: fix the cause, then run this script again"
     sleep 1
   done
 }
@@ -114,7 +114,7 @@ check_zones() {
 }
 # Unlike a deletion, an eviction respects the disruption budget, even if a node is drained at the same moment.
 evict() {
-  in_pod "$1" wait --within "$within" || fail "it is not safe to stop $1: fix the cause, then run this again"
+  in_pod "$1" wait --within "$within" || fail "it is not safe to stop $1: fix the cause, then run this script again"
   are_ready && check_zones && (
     [ -z "$lost" ] || allow_for $lost || exit 1
     printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$1" |

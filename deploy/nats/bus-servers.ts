@@ -62,7 +62,7 @@ function failureOf(error: Error): string {
   if (tls === 'not offered')
     return 'do not offer TLS, which tls://, bus.tls and tls.cert each require: turn TLS on at the servers, or write nats:// and omit those settings'
   if (tls !== undefined)
-    return `failed the TLS handshake (${tls}, ${error.message.trim()}): check bus.tls.ca, bus.tls.cert and bus.tls.handshakeFirst, and use an address that their certificate names`
+    return `failed the TLS handshake (${tls}, ${error.message.trim()}): check bus.tls.ca, bus.tls.cert and bus.tls.handshakeFirst, and use an address that is listed in their certificate`
   const hint = error instanceof errors.TimeoutError ? '. If they have handshake_first, set bus.tls.handshakeFirst' : ''
   return `do not answer: ${error.message}${hint}`
 }

@@ -52,13 +52,13 @@ const brokenRoute = /^\S+ - rid:\d+ - .*(?:Parse Error|parser ERROR|Error flushi
 /** For this long after such an attempt, broken routes are put down to it. */
 const namesakeMs = 10_000
 const namesakeAdvice =
-  'another running host has the same name: stop the newer one, and give it a name of its own and an empty data directory. carillon init --add prepares such a host'
+  'another running host has the same name: stop the newer one, and give it a unique name and an empty data directory. Use carillon init --add to prepare a new host'
 
 function adviceOn(text: string): string {
   if (namesake.test(text)) return namesakeAdvice
   const [, one, other] = otherCluster.exec(text) ?? []
   if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server reported a problem'
-  return `a route between the NATS clusters ${one} and ${other} is refused: a new host needs the same cluster and dc settings as the hosts that it joins. Set gateway.port on it only if those hosts have it set`
+  return `a route between the NATS clusters ${one} and ${other} is refused: a new host needs the same cluster and dc settings as the hosts that it joins. Set gateway.port on the new host only if those hosts have it set`
 }
 
 /**

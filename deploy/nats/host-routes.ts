@@ -48,7 +48,7 @@ export async function namesakeOf({ name, data, join }: Place): Promise<string | 
   if (join.length === 0 || !isAloneIn(data)) return undefined
   const seed = join[(await Promise.all(join.map(serverNameAt))).indexOf(name)]
   if (seed === undefined) return undefined
-  return `a host named ${name} is already running at ${seed}, so ${data} is a copy of its directory or holds another cluster. To add a host, give it another name and an empty data directory`
+  return `a host named ${name} is already running at ${seed}, so ${data} is either a copy of that host’s data directory or belongs to another cluster. To add a host, give it another name and an empty data directory`
 }
 
 function serverNameAt(seed: string): Promise<string | undefined> {
@@ -85,11 +85,11 @@ async function explainWaiting(
   // An examination makes the other hosts warn of failed handshakes. A route shows that it is not needed, and that the start is slow.
   const doubtful = (await watch.hasRoute()) ? [] : settings.join
   for (const wrong of await wrongPorts(doubtful, ['route', 'tls-first'], tls, signal))
-    log.warn({ join: settings.join }, `this host cannot join, because ${wrong}: put the route.port of that host into join`)
+    log.warn({ join: settings.join }, `this host cannot join, because ${wrong}: use that host’s route.port in the join setting`)
   if (!signal.aborted && settings.foundingHosts > 1 && clusterFileIn(settings.data).load() === undefined)
     log.info(
       { join: settings.join },
-      `this host is waiting for a member of its cluster. If the cluster is new, start its first host, either with the file ${foundingFile} in its data directory or without join`
+      `this host is waiting to connect to a member of its cluster. If the cluster is new, start its first host, either with the file ${foundingFile} in its data directory or without the join setting`
     )
 }
 
@@ -129,7 +129,7 @@ export class HostRoutes {
     })
     const routes = new HostRoutes(connection, watch)
     explainWaiting(settings, watch, tls, log, routes.#closed.signal).catch(error =>
-      log.debug({ error: String(error) }, 'the addresses in join could not be examined')
+      log.debug({ error: String(error) }, 'the addresses in the join setting could not be checked')
     )
     return routes
   }

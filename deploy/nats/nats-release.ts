@@ -135,6 +135,6 @@ async function verified(body: AsyncIterable<Uint8Array>, sha256: string): Promis
   const bytes = await collectBytes(body, archiveBytesMax)
   if (bytes === undefined) throw new Error(`the archive is over the limit of ${archiveBytesMax} bytes`)
   const found = createHash('sha256').update(bytes).digest('hex')
-  if (found !== sha256) throw new Error(`its SHA-256 is ${found}, not ${sha256}: it was not installed`)
+  if (found !== sha256) throw new Error(`its SHA-256 is ${found}, not ${sha256}, so it was not installed`)
   return bytes
 }

@@ -102,7 +102,7 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
     if (tried.length > 0) noteFailure(failureNote, tried)
     for (const line of tried) say(line)
     say(
-      `Using the outdated nats-server ${found.version} (${found.path}), which has a security flaw that lets other users of this machine stop it. To replace it, run "npx carillon setup", or set CARILLON_NATS_SERVER to the path of a current one.`
+      `Using the outdated nats-server ${found.version} (${found.path}), which has a security flaw that lets other users of this machine stop it. To replace it, run "npx carillon setup", or set CARILLON_NATS_SERVER to the path of a newer version.`
     )
   }
   if (found !== undefined) return found

@@ -84,14 +84,16 @@ export function replicasFor(
   // Hosts may have other names than their pods. But if some have their pods' names, the others run elsewhere.
   const ordinals = (members.some(isPod) ? members.filter(isPod) : members).map(ordinalOf)
   const needed = Math.max(-1, ...ordinals) + 1
-  const rejoin = (pod: string): string => `delete the claim data-${pod} and then the pod, so that it joins as a new host`
+  const rejoin = (pod: string): string => `delete the volume claim data-${pod} and then the pod, so that it joins as a new host`
   const lostOrdinals = new Set((members.some(isPod) ? lost.filter(isPod) : lost).map(ordinalOf))
   const lostFrom = (first: number): number => [...lostOrdinals].filter(each => each >= first && each < replicas).length
   if (left === '') {
     const wanted = members.some(isPod) ? needed + lostFrom(needed) + hosts - present : hosts + lostFrom(0)
     if (wanted > replicas) return wanted
     const pod = `${set}-${wanted - 1}`
-    throw new Error(`the pod ${pod} was already requested, but has not joined: if it has left before, ${rejoin(pod)}`)
+    throw new Error(
+      `the pod ${pod} was already requested, but has not joined: if its host left the cluster earlier, ${rejoin(pod)}`
+    )
   }
   const ordinal = ordinalOf(left)
   if (ordinal >= replicas || (members.some(isPod) && !isPod(left))) return undefined

@@ -136,7 +136,7 @@ export async function addHosts(order: AdditionOrder): Promise<Addition> {
 
   for (const zone of new Set(dead === undefined ? zones : []))
     if (shown !== undefined && !inDatacenter.some(host => host.zone === zone))
-      warn(`no host is in the zone ${zone} yet: if that is a mistake, delete the new folders and run this command again`)
+      warn(`no host is in the zone ${zone} yet: if the zone name is wrong, delete the new folders and run this command again`)
   if (template.otherPaths.length > 0)
     warn(
       `the settings refer to ${listed(template.otherPaths)}, which the new folders do not contain: provide the missing files on each machine`
@@ -178,7 +178,7 @@ function templateOf(folders: readonly StoredFolder[], { directory, from }: Addit
   const [first, ...others] = templates
   if (first === undefined)
     throw new Error(
-      `${problem}. The new host needs the settings and secrets of a running one: fetch them, for example with scp -r root@HOST:/etc/carillon ${join(directory, 'NAME')}, or specify their folder with --from`
+      `${problem}. The new host needs the settings and secrets of a running one: copy them to this machine, for example with scp -r root@HOST:/etc/carillon ${join(directory, 'NAME')}, or specify their folder with --from`
     )
   for (const other of others) {
     const differing = differences(first, other)
@@ -222,7 +222,7 @@ async function certificatesFor(template: Template, order: AdditionOrder): Promis
     )
   if (!isAuthorityAmong(authority, template.ca))
     throw new Error(
-      `the host of ${template.path} does not trust the authority in ${authority}: specify the current authority with --authority, or an up-to-date host folder with --from`
+      `the host configured in ${template.path} does not trust the certificate authority in ${authority}: specify the current authority with --authority, or an up-to-date host folder with --from`
     )
   return await issueCertificates(authority, { hosts: addresses, days, warn })
 }

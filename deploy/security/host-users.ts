@@ -99,7 +99,10 @@ export class HostUsers {
       }
       await accepted(table)
     } catch (error) {
-      log.warn({ error: errorText(errorOf(error)) }, 'an interface of this host did not accept a change of users: retrying')
+      log.warn(
+        { error: errorText(errorOf(error)) },
+        'an interface of this host did not accept the updated list of users: retrying'
+      )
       waitMs = retryMs
     }
     this.#timer?.cancel()

@@ -90,7 +90,7 @@ export function checkAddresses({ current }: KnownHosts, addresses: readonly stri
     const { name, state, source } = holder
     if (state === undefined)
       throw new Error(
-        `${address} is in use, according to ${source}: choose another address. If that host is permanently gone, delete it from there`
+        `${address} is in use, according to ${source}: choose another address. If the host at that address is permanently gone, delete its folder or its entry in that file`
       )
     const remedy = state === 'up' ? '' : `, or add --replaces ${name} if that host is dead`
     throw new Error(`${address} is the address of host ${name}, which is ${state}: choose another address${remedy}`)
@@ -128,7 +128,8 @@ export function newZones(
   }
   const zones = peers.flatMap(host => host.zone ?? [])
   if (wanted !== undefined || zones.every(zone => zone === defaultZone)) return wanted
-  if (dead !== undefined) throw new Error(`the zone of ${dead.name} is unknown, since no host answers: give it with --zones`)
+  if (dead !== undefined)
+    throw new Error(`the zone of ${dead.name} is unknown, because no host answered: specify the zone with --zones`)
   const sizes = [...new Set(zones)].sort().map(zone => `${zone} (${counted(zones.filter(each => each === zone).length, 'host')})`)
   throw new Error(`the cluster has hosts in ${listed(sizes, 12)}: give the zone of each new host with --zones`)
 }

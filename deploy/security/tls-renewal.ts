@@ -10,7 +10,7 @@ import { checkedTls, daysLeft, type HostTls, readTls, type TlsTexts } from './ho
 export const tlsPollMs = 10_000
 /** Changed files are used once they have been stable for this long, because they may be replaced one by one. */
 export const tlsSettleMs = 1_000
-/** How long to wait before retrying files that a part of the host did not accept. */
+/** How long to wait before retrying files that a component of the host did not accept. */
 const retryMs = 60_000
 /** Below this many remaining days, a warning is logged each day. */
 const warningDays = 21
@@ -118,7 +118,7 @@ export class TlsRenewal {
       await use(tls)
     } catch (error) {
       this.#retryAtMs = clock.now() + retryMs
-      this.#refuse(error, `a part of the host did not accept the renewed certificate: retrying every ${retryMs / 1_000} s`)
+      this.#refuse(error, `a component of the host did not accept the renewed certificate: retrying every ${retryMs / 1_000} s`)
       return
     }
     this.#used = tls

@@ -26,7 +26,7 @@ export function serveEpochs(port: MessagePort, index: number, identity: HostIden
     try {
       identity.reserve(request)
     } catch (error) {
-      log.warn({ thread, error: String(error) }, 'the counter of an epoch cannot be saved: trying again later')
+      log.warn({ thread, error: String(error) }, 'the write counter of an epoch cannot be saved: retrying later')
     }
   })
   port.unref()

@@ -68,7 +68,7 @@ export class ThreadEndpoint {
     } catch (error) {
       log.warn(
         { port, error: (error as Error).message },
-        'this thread accepts no direct links, because its port is taken: set links.port to the start of a free port range'
+        'this thread accepts no direct links, because its port is in use: set links.port to the start of a free port range'
       )
       return undefined
     }

@@ -78,7 +78,7 @@ t.test('export: a quarter of the partitions did not answer → the rest is expor
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'export'), 1)
   t.equal(terminal.out, '{"key":"a","value":1}\n')
-  t.match(terminal.err, /incomplete: 75.0 % of the partitions answered/)
+  t.match(terminal.err, /incomplete: only 75.0 % of the partitions answered/)
 })
 
 t.test('export: interrupted → only complete lines, exit 1', async t => {

@@ -55,7 +55,7 @@ t.test(
     const text = reply(pair('a', '1', lease), pair('b', '2'))
     const { status, out, err } = await imported(text)
     t.strictSame([status, out], [1, '1 stored, 1 refused\n'])
-    t.match(err, /refused: key a: it expires with the lease 694d[0-9a-f]{12}, .*etcdctl lease timetolive 694d/)
+    t.match(err, /refused: key a: the key expires with the lease 694d[0-9a-f]{12}, .*etcdctl lease timetolive 694d/)
     const taken = await imported(text, '--lease-ttl', '0')
     t.strictSame([taken.status, taken.out], [0, '2 stored, 0 refused\n'])
     const expired = await imported(leaseReply(lease, -1) + text)

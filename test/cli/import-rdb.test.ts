@@ -215,7 +215,7 @@ t.test('import of a Redis dump: what has no place here → refused with key and 
       entry(24, 'fields', Buffer.alloc(8), length(1), length(5), string('a'), string('b')),
       /the hash has fields that expire/
     ],
-    old: [entry(9, 'old', string('x')), /as in Redis 2\.4/],
+    old: [entry(9, 'old', string('x')), /in the format of Redis 2\.4/],
     filter: [entry(7, 'filter', moduleId('MBbloom--', 1), Buffer.from([2, 5, 0])), /module type MBbloom--, version 1/],
     ['k'.repeat(600)]: [entry(0, 'k'.repeat(600), string('x')), /the key has 600 bytes/]
   }
@@ -266,7 +266,7 @@ t.test(
       ['REDIS0013', stream(26), jobs],
       ['REDIS0014', stream(27, length(1), id), jobs],
       ['REDIS0013', Buffer.concat([attached, entry(0, 'jobs', string('5'))]), '5'],
-      ['REDIS0014', entry(28, 'jobs', lengths(4, 1, 900), ...elements), /key jobs: it is an array/],
+      ['REDIS0014', entry(28, 'jobs', lengths(4, 1, 900), ...elements), /key jobs: the value is a Redis array/],
       ['VALKEY080', entry(22, 'jobs', ...field(0xff)), '{"a":"b"}'],
       ['VALKEY080', entry(22, 'jobs', ...field(1)), /key jobs: the hash has fields that expire/]
     ]

@@ -165,7 +165,7 @@ t.test('init --add: folders and authority were moved away → the error says wha
   await refuses(words, /contains no host folder.*scp -r/)
   await refuses(`${words} --from ${copy}`, /ca\.pem is missing.*--authority/)
   await run(new TestTerminal(), 'certificates', join(top, 'other'), '--hosts', 'x.example')
-  await refuses(`${words} --from ${copy} --authority ${join(top, 'other')}`, /does not trust the authority/)
+  await refuses(`${words} --from ${copy} --authority ${join(top, 'other')}`, /does not trust the certificate authority/)
   // A renewal leaves such a file behind.
   await run(new TestTerminal(), 'certificates', safe, '--hosts', 'a.other.example')
   const { hosts } = await add(`${words} --from ${copy} --authority ${safe}`)

@@ -119,7 +119,10 @@ t.test(
     const { words } = await hostWords(data)
     const started = await tool('env', [...boundByPermissions, process.execPath, carillonPath, ...words])
     t.equal(started?.status, 1)
-    t.match(started?.err, new RegExp(`^carillon: host a cannot start: this user may not write to ${data}: [^\\n]*\\n$`))
+    t.match(
+      started?.err,
+      new RegExp(`^carillon: host a cannot start: the current user has no permission to write to ${data}: [^\\n]*\\n$`)
+    )
   }
 )
 

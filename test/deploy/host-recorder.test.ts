@@ -122,7 +122,7 @@ t.test('host recorder: the memory is full, a thread is behind, dead or replaced 
   late.answer(() => new Promise(resolve => void late.clock.after(700, () => resolve({ recorded: [], refused: [] }))))
   await late.recorder.begin({ seconds: 60, actors: [], bytesMax })
   await late.later(10)
-  fits(t, late.recorder.state(), { state: 'done', ended: /did not keep up/ })
+  fits(t, late.recorder.state(), { state: 'done', ended: /could not keep up/ })
 
   const replaced = recorderRig()
   replaced.answer(async () => undefined)

@@ -152,7 +152,7 @@ t.test('kubernetes: gaps, pods that start, hosts with other names → only the p
     [3, '0 1 2', '3', 3],
     [5, '0 2 3', '4', 4],
     [11, '0 1 9', '10', 10],
-    [5, '0 1 3 4', '2', 5, /only its highest-numbered pod.*delete the claim data-carillon-2/],
+    [5, '0 1 3 4', '2', 5, /only its highest-numbered pod.*delete the volume claim data-carillon-2/],
     [6, '0 1 2', '3', 6, /only its highest-numbered pod/],
     [4, '1 2 4', '3', 4, /only its highest-numbered pod/],
     [4, '0 2 3', '', 5],

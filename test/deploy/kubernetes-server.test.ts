@@ -81,7 +81,7 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       `kubectl patch sts carillon -p '{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":0}}}}'`
     )
     await setReady('carillon-0', 'False')
-    await t.rejects(shell(`WITHIN=4 ${update}`), /gave up after 4 s of waiting until all pods are ready/)
+    await t.rejects(shell(`WITHIN=4 ${update}`), /timed out after 4 s while waiting until all pods are ready/)
     await setReady('carillon-0', 'True')
     await t.rejects(shell(`touch unsafe\n${update}`), /not safe to stop carillon-2/)
     t.same(await uids(), before)
@@ -159,7 +159,7 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
     return name
   }
   /** Some pods are not ready from here on, so an update that is accepted ends after it has applied its folder. */
-  const accepted = /gave up after 1 s/
+  const accepted = /timed out after 1 s/
   const tryUpdate = (folder = 'deploy/kubernetes/autoscale', variables = ''): Promise<string> =>
     shell(`WITHIN=1 ${variables} deploy/kubernetes/update.sh ${folder}`)
 

@@ -262,7 +262,7 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
   const program = join(folder, 'nats-server')
 
   await rejectsWith(t, install({ ...release, sha256: '0'.repeat(64) }), {
-    message: /its SHA-256 is [0-9a-f]{64}, not 0{64}: it was not installed/
+    message: /its SHA-256 is [0-9a-f]{64}, not 0{64}, so it was not installed/
   })
   t.notOk(existsSync(program))
   await rejectsWith(t, install({ ...release, url: `${base}/other` }), { message: /answered 404/ })

@@ -44,7 +44,10 @@ t.test('test store: buckets of other types, set by an admin request → behave a
   t.equal((await store.bucket('counter').get('k'))?.value, 6)
   fits(t, await store.admin('cluster'), { hosts: [{ name: 'test' }] })
   t.match(await store.admin('metrics'), /carillon_actors /)
-  await rejectsWith(t, store.admin('history'), { code: 'bad_request', message: /a test store has no process/ })
+  await rejectsWith(t, store.admin('history'), {
+    code: 'bad_request',
+    message: /a process or machine, which a test store does not have/
+  })
   await rejectsWith(t, store.admin('no-such-request'), { code: 'not_found' })
 })
 

@@ -69,7 +69,7 @@ function noteLease(leases: Map<string, number>, reply: JsonMembers): void {
 
 function leaseText(lease: string): string {
   const name = /^\d{1,20}$/.test(lease) ? BigInt(lease).toString(16) : lease.slice(0, 40)
-  return `it expires with the lease ${name}, whose time to live is not in the file: put the output of “etcdctl lease timetolive ${name} -w json” before the keys, or give --lease-ttl`
+  return `the key expires with the lease ${name}, whose time to live is not in the file: put the output of “etcdctl lease timetolive ${name} -w json” before the keys, or give --lease-ttl`
 }
 
 function membersIn(text: string): JsonMembers | undefined {

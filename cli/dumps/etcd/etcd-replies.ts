@@ -95,7 +95,7 @@ class Splitter {
 
   end(): void {
     if (this.#place !== 'outside')
-      throw new UnreadableForm('it ends in the middle of an etcd response: the file is incomplete, so fetch it again')
+      throw new UnreadableForm('it ends in the middle of an etcd response: the file is incomplete, so copy or download it again')
   }
 }
 

@@ -20,7 +20,7 @@ export class SequenceSet {
     const number = Math.floor(sequence / bitsPerPage)
     let page = this.#pages.get(number)
     if (page === undefined) {
-      if (this.#pages.size === pagesMax) throw new DamagedDump('it has too many deleted messages to keep track of')
+      if (this.#pages.size === pagesMax) throw new DamagedDump('the backup has more deleted messages than the import can track')
       page = new Uint8Array(bitsPerPage / 8)
       this.#pages.set(number, page)
     }

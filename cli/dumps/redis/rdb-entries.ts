@@ -75,9 +75,7 @@ export async function* rdbEntries(chunks: AsyncIterable<Uint8Array>): AsyncGener
       const stored = (await bytes.take(checksumBytes)).readBigUInt64LE().toString(16).padStart(16, '0')
       // Redis writes zeros if its checksums are switched off.
       if (stored !== computed && stored !== noChecksum)
-        throw new DamagedDump(
-          'its checksum does not match, so values may have been damaged: make a new dump, and import it again'
-        )
+        throw new DamagedDump('its checksum does not match, so values may be damaged: make a new dump, and import it again')
     }
     if (!(await bytes.isAtEnd()))
       throw new DamagedDump(

@@ -14,7 +14,7 @@ export async function moduleValue(reader: RdbReader): Promise<RedisValue> {
   if (name !== 'ReJSON-RL' || !jsonVersions.includes(version))
     return {
       kind: 'refused',
-      why: `it is a value of the Redis module type ${name}, version ${version}, which Carillon cannot read`
+      why: `the value has the Redis module type ${name}, version ${version}, which Carillon cannot read`
     }
   return isTooLarge || text === undefined ? tooLarge : { kind: 'json', bytes: text }
 }

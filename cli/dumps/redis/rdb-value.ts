@@ -27,7 +27,7 @@ const plainTypes: Readonly<Record<number, readonly [kind: ListKind, strings: num
 
 const expiringFields: RedisValue = {
   kind: 'refused',
-  why: 'the hash has fields that expire, which is not supported: store them under keys of their own'
+  why: 'the hash has fields that expire, which is not supported: store those fields as separate keys'
 }
 
 /** @throws {DamagedDump} the value is damaged */
@@ -59,7 +59,7 @@ export function valueReaderOf(type: number, isValkey: boolean): ValueReader | un
         await reader.string()
         return {
           kind: 'refused',
-          why: 'the hash is stored as in Redis 2.4: load the dump into a newer Redis, and make a new one'
+          why: 'the hash is stored in the format of Redis 2.4: load the dump into a newer Redis, and make a new dump'
         }
       }
     case 14:
@@ -79,7 +79,10 @@ export function valueReaderOf(type: number, isValkey: boolean): ValueReader | un
     case 28:
       return async reader => {
         await skipArray(reader)
-        return { kind: 'refused', why: 'it is an array, which is not supported: store its elements in a list or a hash' }
+        return {
+          kind: 'refused',
+          why: 'the value is a Redis array, which is not supported: store its elements in a list or a hash'
+        }
       }
     default:
       return undefined

@@ -90,7 +90,7 @@ function bucketAndValueOf(
     return { bucket, value: bytes, contentType: guessedType(bytes) }
   }
   if (value.kind === 'json') {
-    if (parsedJson(value.bytes) === undefined) throw new NoJsonForm('its text is damaged')
+    if (parsedJson(value.bytes) === undefined) throw new NoJsonForm('it is not valid JSON')
     return { bucket, value: value.bytes, contentType: jsonType }
   }
   const typedBucket = value.kind === 'set' ? typed.set : value.kind === 'hash' ? typed.map : undefined
@@ -99,5 +99,5 @@ function bucketAndValueOf(
 
 function leftOutText(database: number, leftOut: ReadonlyMap<number, number>): string {
   const others = [...leftOut].map(([number, count]) => `${number} (${counted(count, 'key')})`).join(', ')
-  return `only database ${database} was imported, but the dump also has ${others}; import each with --database, into a bucket of its own`
+  return `only database ${database} was imported, but the dump also has ${others}; use --database to import each one into a separate bucket`
 }

@@ -23,7 +23,7 @@ const valueBytesMax = limits.pairBytesCeiling
 
 export const tooLarge: RedisValue = Object.freeze({
   kind: 'refused',
-  why: `the value has over ${valueBytesMax} bytes, more than any cluster stores in a pair: split it`
+  why: `the value has over ${valueBytesMax} bytes, which is the largest size that a cluster can be configured to accept: split the value`
 })
 
 /** Collects the parts of a value, until they are too large to fit in a pair. */

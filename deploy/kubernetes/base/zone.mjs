@@ -13,7 +13,10 @@ const answer = await fetch(`${api}/api/v1/nodes/${encodeURIComponent(node)}`, {
   headers: { authorization: `Bearer ${token}`, accept: 'application/json' },
   signal: AbortSignal.timeout(answerMsMax)
 })
-if (!answer.ok) throw new Error(`node ${node}: the API answers ${answer.status}; access.yaml grants what is needed`)
+if (!answer.ok)
+  throw new Error(
+    `node ${node}: the Kubernetes API returned status ${answer.status}; apply access.yaml to grant the required permissions`
+  )
 const { metadata } = await answer.json()
 const zone = metadata?.labels?.[zoneLabel]
 // A cluster without zones uses the default zone.

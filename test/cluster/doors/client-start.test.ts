@@ -165,7 +165,7 @@ t.test('a client starts', async t => {
     const data = join(temporaryDirectory(t), 'late')
     const late = await startHost({ name: 'late', cluster, data, join: seeds, threads: 1, log, ...anyPorts })
     t.teardown(() => late.stop())
-    const named = () => warnings.flatMap(text => /because (.*): put the route.port/.exec(text)?.[1] ?? [])
+    const named = () => warnings.flatMap(text => /because (.*): use that host’s route.port/.exec(text)?.[1] ?? [])
     await until('the warnings', () => named().length === 2, patientMs)
     t.same(named(), [`${seeds[0]} is an HTTP port`, `${seeds[1]} is a port for NATS clients`])
   })

@@ -91,7 +91,7 @@ async function leaves(t: Test, cluster: DevCluster): Promise<void> {
     '0'
   ])
   t.equal((await restarted.ended).status, 3, 'it does not rejoin with its old directory')
-  t.match(restarted.err, /has left the cluster\. To let it join again, move/)
+  t.match(restarted.err, /has left the cluster\. To rejoin as a new host, move/)
 }
 
 async function removed(t: Test, cluster: DevCluster): Promise<void> {

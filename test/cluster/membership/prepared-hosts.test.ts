@@ -97,7 +97,7 @@ t.test(
     rmSync(join(directory, 'host-1', 'data'), { recursive: true })
     logs['host-1'] = ''
     start('host-1')
-    await logged('host-1', 'is waiting for a member of its cluster')
+    await logged('host-1', 'is waiting to connect to a member of its cluster')
     for (const name of ['host-2', 'host-3']) start(name)
     await becomes('host-1 r1 up, host-2 r2 up, host-3 r3 up')
     await servesAll('127.0.0.2')
