@@ -35,7 +35,7 @@ export function overruledSettings(
     const wanted = configured[name]
     if (wanted === undefined || wanted === kept[name]) return []
     return {
-      detail: `${name} is set to ${wanted}, but the ring keeps ${kept[name]}`,
+      detail: `${name} is set to ${wanted}, but the cluster still uses ${kept[name]}`,
       ...adviceOf([way(`set ${name} to ${kept[name]} for the next start`), ways[name](host, wanted)])
     }
   })

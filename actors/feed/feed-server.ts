@@ -270,7 +270,7 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
       denials.add()
       context.log.warn(
         { bucket, group, user },
-        'the option since was ignored, because another user owns the group: use carillon groups reset'
+        'the "since" option was ignored, because another user owns the group: use carillon groups reset'
       )
     },
     attemptFailed({ bucket, group }, failure, isStored) {

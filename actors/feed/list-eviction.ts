@@ -32,7 +32,8 @@ export class ListEviction {
     context.send(refTo<GroupOrder>(feedServerOf(context.thread)), order, askMs)
     if (this.#hasLogged) return
     this.#hasLogged = true
-    const text = 'too many buckets are followed: idle consumers without a group may get a gap, unless unused buckets are dropped'
+    const text =
+      'too many buckets have change feeds, so idle consumers without a group may have to resynchronize: drop unused buckets'
     context.log.warn({ listsMax: limits.listsMax }, text)
   }
 

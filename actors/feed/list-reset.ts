@@ -21,7 +21,7 @@ export class ListReset {
       return reply()
     }
     if (this.#pause?.id !== id || !this.isPaused(context))
-      return reply('it was interrupted by a restart, a delay or another reset')
+      return reply('the reset was interrupted by a restart, a delay or another reset')
     this.#pause = undefined
     if (step === 'cancel') reply()
     else replaceLists(reply, context)
@@ -41,5 +41,5 @@ function replaceLists(done: (failure?: string) => void, context: ListerContext):
     }
   }
   for (const bucket of buckets) changes.replace(changes.held(bucket)!, saved, context)
-  context.log.info({ lists: buckets.length }, 'an operator has reset the feeds: the lists of changes start over')
+  context.log.info({ lists: buckets.length }, 'an operator has reset the feeds: the recorded changes were discarded')
 }

@@ -114,7 +114,10 @@ export class ListUpkeep {
 
   #lapse({ bucket }: ChangeList, context: ListerContext): void {
     if (!context.resources.shared.changes.drop(bucket, context)) return
-    context.log.info({ bucket }, "no feed has asked for the bucket's changes within its retention: they are no longer recorded")
+    context.log.info(
+      { bucket },
+      "stopped recording the bucket's changes, because no feed has read them within the retention period"
+    )
   }
 
   #trimming(list: ChangeList, dueMs: number, bytesMax: number, context: ListerContext): Walk {
@@ -150,7 +153,8 @@ export class ListUpkeep {
     this.#overflows.add()
     if (this.#overflown.has(list)) return
     this.#overflown.add(list)
-    const text = 'a list of changes is full: consumers that are behind it get a gap, unless the property backlog is raised'
+    const text =
+      'a list of changes is full: consumers that are too far behind will have to resynchronize. To prevent this, raise the bucket property backlog'
     context.log.info({ bucket: list.bucket, bytesMax }, text)
   }
 

@@ -292,7 +292,7 @@ function keepSilent(state: GossipState, message: AgentMessage, context: GossipCo
     return true
   }
   if (!isOrder(message) || !('replyTo' in message)) return message.kind.startsWith('gossip-') || message.kind.startsWith('probe-')
-  const detail = `${context.host} cannot save a change, because its disk hangs: use another host, or remove this one`
+  const detail = `${context.host} cannot save a change, because its disk is not responding: use another host, or remove this one`
   refuse(message.replyTo as Ref<Refused>, fault('unavailable', detail, { outcome: 'refused' }), context)
   return true
 }

@@ -137,7 +137,7 @@ export function learnTable(state: GossipState, theirs: BucketTable, context: Gos
     if (own === undefined || !isBlend(own, other)) return []
     const { removal: _removal, resize: _resize, ...blend } = mergeEntries(own, other)
     const { properties, version } = blend
-    context.log.info({ bucket, properties }, "merged changes of a bucket's properties that were made at different hosts")
+    context.log.info({ bucket, properties }, "merged concurrent changes to a bucket's properties from different hosts")
     const removal = Object.keys(properties).length === 0 && { removal: lastRemovalOf(merged) + 1 }
     const resize = resizeFor(state, cluster.replicas, [own, other], properties, context)
     return [[bucket, { ...blend, version: version + 1, writer: context.host, ...removal, ...resize }]]
@@ -229,7 +229,7 @@ function removalsToDrop(state: GossipState, context: GossipContext): number | Fa
   const remedy =
     away.length === 0
       ? 'try again in ten minutes'
-      : `${away.slice(0, 5).join(', ')} must have been up for ten minutes before you retry. Restart hosts that are down, or remove them from the cluster`
+      : `${away.slice(0, 5).join(', ')} must be up for ten minutes before you retry. Restart hosts that are down, or remove them from the cluster`
   const detail = `the cluster can track at most ${limits.bucketRemovalsMax} removals of bucket properties, and some hosts may not have received the earlier ones yet: ${remedy}`
   return fault('unavailable', detail, { limit: limits.bucketRemovalsMax })
 }

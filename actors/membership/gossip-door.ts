@@ -137,7 +137,7 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
         holder
       )
     if (holder.route !== member.route && holder.uid !== formerly)
-      return refuse('its name belongs to a host at another address, which is down', holder)
+      return refuse('its name belongs to another host, which has a different address and is currently down', holder)
   }
   // A newcomer may have died before it saved anything. If healing took it out, its first gossip after the welcome tells it so.
   const last = state.members.get(member.uid) ?? (holders.length === 0 ? state.members.get(formerly) : undefined)
@@ -215,7 +215,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   if (state.cluster !== undefined) {
     context.log.warn(
       { ours: state.cluster.id, theirs: message.cluster.id },
-      'this host has found an existing cluster, so it is joining that cluster and abandoning the one that it had created'
+      'this host has found an existing cluster, so it is joining that cluster instead of continuing with its own new cluster'
     )
   }
   state.cluster = message.cluster

@@ -87,7 +87,7 @@ function stay(state: GossipState, self: Member, context: GossipContext): Fault |
   if (self.standing === 'drained')
     return fault(
       'bad_request',
-      `${self.name} has already given up its place on the ring, so its departure can no longer be cancelled`
+      `${self.name} has already handed over its partitions, so its departure can no longer be cancelled`
     )
   if (self.standing === 'leaving' ? isStartedByPlan(state, self) : awaitsPlannedLeave(state, self))
     return fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`)
@@ -163,7 +163,7 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
 
 const noOwnerRuns = fault(
   'bad_request',
-  'no host that has data is running: start one, or found a new cluster and fill it with carillon restore'
+  'none of the hosts that hold data is running: start one, or create a new cluster and load a backup with carillon restore'
 )
 
 /** Of several identities with this name, the one that owns partitions is meant, then one that is down. */
@@ -239,7 +239,7 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
   if (state !== 'down') return fault('bad_request', `${name} is ${state}: stop it first, or let it leave`)
   const running = members.filter(member => member.state !== 'down')
   if (successorOf(subject, running) === undefined) return undefined
-  const detail = `another host is replacing ${name}, which will then be removed: wait for that, or run carillon doctor to see what is blocking it`
+  const detail = `another host is replacing ${name}, which will then be removed: wait for the replacement to complete, or run carillon doctor to see what is blocking it`
   return fault('bad_request', detail)
 }
 
@@ -248,7 +248,7 @@ function whyNotTakeOver(state: GossipState, self: Member, subject: Member, accep
   const { uid, name } = subject
   if (acceptsLoss || deathIn(self, uid)?.order !== 'heal' || self.replaces === uid) return undefined
   if (!leavesTwo(subject, ringRowsOf(state), hostsNeeded(state))) return undefined
-  const detail = `healing is already removing ${name}, which will rejoin if it returns: wait for that. To remove it permanently and continue with two hosts, run carillon remove ${name} --accept-loss`
+  const detail = `healing is already removing ${name}, which will rejoin if it returns: wait for healing to complete. To remove it permanently and continue with two hosts, run carillon remove ${name} --accept-loss`
   return fault('bad_request', detail, { limit: 3, size: 2 })
 }
 
@@ -266,7 +266,7 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   if (witnesses.length > 0 && !acceptsLoss)
     return fault(
       'bad_request',
-      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, which only ${witnesses.join(', ')} would know: try again when they can be reached. To continue without the writes that they have accepted since then, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, which only ${witnesses.join(', ')} can confirm: try again when those hosts can be reached. To continue without the writes that they have accepted since then, make sure that they stay shut down, and run carillon remove ${name} --accept-loss`
     )
   const isCutOff = !isOwner(self, ringRowsOf(state)) && removerOf(ringRowsOf(state), self, subject) === self
   if (standing === 'joining' && isCutOff && hasVotes(state.table) && !acceptsLoss)
@@ -279,12 +279,15 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   if (few === undefined && isFreeToRemove(self)) return undefined
   if (!supportOf(state.members.members).deaths) {
     const why = few?.detail ?? `${self.name} is busy with another ring change: send the request to another host`
-    return { ...few, ...fault('bad_request', `${why}; or upgrade all running hosts, and then remove it with --accept-loss`) }
+    return {
+      ...few,
+      ...fault('bad_request', `${why}; or upgrade all running hosts, and then repeat the removal with --accept-loss`)
+    }
   }
   const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined
   if (acceptsLoss || (few === undefined && loss === undefined)) return undefined
   const reasons = [few === undefined ? [] : `${few.detail} (start it with --replaces ${name})`, loss ?? []]
-  const detail = `${reasons.flat().join('. ')}. To continue without it anyway, make sure that it stays off, and run carillon remove ${name} --accept-loss`
+  const detail = `${reasons.flat().join('. ')}. To remove ${name} anyway, make sure that it stays shut down, and run carillon remove ${name} --accept-loss`
   return few === undefined ? fault('bad_request', detail) : { ...few, detail }
 }
 

@@ -279,7 +279,7 @@ function waitsOfEnding(state: GossipState, plan: Plan): readonly string[] {
     if (progressOf(change, members) !== 'ending') return []
     const member = state.members.get(change.kind === 'replace' ? change.replaced : change.uid)
     if (member === undefined) return []
-    if (beingRemoved(members).has(member.uid)) return `${member.name} is removed once all hosts use the new ring`
+    if (beingRemoved(members).has(member.uid)) return `${member.name} will be removed once all hosts use the new ring`
     return waitFor(state, member, 'is handing over the data that it keeps for others')
   })
 }

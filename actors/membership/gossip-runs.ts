@@ -81,7 +81,7 @@ export function runRound(state: GossipState, context: GossipContext): void {
   if (run.held !== undefined && correctsZone(selfOf(state, context), state.members.members, zone)) {
     context.log.info(
       { uid: state.uid, zone },
-      'this host was waiting to join because of its zone: it is starting over with the new zone'
+      'this host was waiting to join because its zone looked wrong: it is trying again with the new zone'
     )
     end(state)
     return port.outdated()
@@ -280,7 +280,7 @@ function refuseCopy(state: GossipState, port: RunPort, { host }: GossipContext):
 function giveUpIdentity(state: GossipState, port: RunPort, witness: Member, context: GossipContext): void {
   context.log.warn(
     { uid: state.uid, witness: witness.name },
-    'the data directory is an old copy, since other hosts have seen this host start more recently: it keeps its records, and rejoins under a new identity'
+    'the data directory is an old copy, since other hosts have seen this host start more recently: this host keeps its records, and rejoins under a new identity'
   )
   // The copy may date from a time when this host was alone. It must not take itself for the whole cluster.
   if (state.members.get(witness.uid) === undefined) state.members.set(witness)

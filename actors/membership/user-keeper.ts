@@ -187,8 +187,8 @@ function reportEnd(state: State, failure: Fault | undefined, { log, metrics }: K
   if (failure !== undefined) {
     metrics.counter('user_saves_failed_total', 'Attempts to save the users that failed').add()
     if (!state.hasFailed)
-      log.error({ error: failure.detail }, 'this host cannot save its users: free some disk space, or check its disk')
-  } else if (state.hasFailed) log.info({}, 'this host has saved its users again')
+      log.error({ error: failure.detail }, 'this host cannot save the list of users: free some disk space, or check its disk')
+  } else if (state.hasFailed) log.info({}, 'this host can save the list of users again')
   state.hasFailed = failure !== undefined
 }
 

@@ -288,7 +288,7 @@ function requestReplacement(state: ScaleState, view: RingView, table: BucketTabl
   if (dead === undefined) return
   state.nextReplacementMs = context.now() + waitMs
   state.steps.grow.add()
-  const why = `${dead.name} stays down, and healing needs a newcomer in zone ${dead.zone}`
+  const why = `${dead.name} is still down, and healing needs a new host in zone ${dead.zone}`
   context.log.info({ job: state.args.job, present: view.hosts.length }, `requesting another host: ${why}`)
   order(state, view, { hosts: view.hosts.length + 1, zones: [dead.zone], why, left: '' }, orderCorrelation, context)
 }
@@ -325,9 +325,12 @@ function followPlan(state: ScaleState, { ended }: WatchedPlan, context: ScaleCon
   if (fate === 'aborted') {
     state.memory = vetoed(state.settings, state.memory, step, context.now())
     const minutes = Math.round(state.settings.vetoMs / 60_000)
-    return context.log.warn(about, `the autoscaler's plan was aborted: it will not submit another like it for ${minutes} min`)
+    return context.log.warn(
+      about,
+      `the autoscaler's plan was aborted: the autoscaler will not submit a similar plan for ${minutes} min`
+    )
   }
-  context.log.warn(about, "the autoscaler's plan failed: the host that should have joined is gone")
+  context.log.warn(about, "the autoscaler's plan failed: the host that was supposed to join is no longer available")
   coolDown(state, context)
 }
 

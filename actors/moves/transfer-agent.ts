@@ -357,7 +357,7 @@ function arrive(state: TransferState, context: TransferContext): void {
   enter(state, 'arrived')
   state.budget.end(context.now())
   if (state.pairs > 0)
-    context.log.info({ pairs: state.pairs, arrival: state.arrival }, 'fetched everything that this host will own')
+    context.log.info({ pairs: state.pairs, arrival: state.arrival }, 'fetched all data that this host will own')
   tellArrived(state, context)
 }
 
@@ -531,7 +531,7 @@ function damaged(run: Run, context: TransferContext): void {
   // Without the owner's floors, deleted keys that this host still has are not dropped. Nothing else is lost.
   context.log.warn(
     { partition, source },
-    'an owner has damaged records that were not repaired: ignoring its information about purged keys'
+    'an owner has damaged records that were not repaired: continuing the transfer without its information about purged keys'
   )
   run.isWithoutFloors = true
   startOver(run, context)

@@ -22,7 +22,7 @@ export function blockedJoinText({ hosts, pace }: Pick<RingView, 'hosts' | 'pace'
     first.locksPlan === true && pace !== undefined
       ? `${first.name} manages the plan, so stage the join again`
       : 'the join continues'
-  if (dead.length === 1 && heir !== undefined) return `${blocked}: ${sequel} once ${heir.name} has taken that place`
+  if (dead.length === 1 && heir !== undefined) return `${blocked}: ${sequel} once ${heir.name} has replaced ${first.name}`
   const isFree = !hosts.some(({ successor }) => successor === uid)
   if (dead.length > 1 || first.standing !== 'up' || first.zone !== zone || !isFree || first.locksPlan === true)
     return `${blocked}: run carillon doctor`

@@ -61,7 +61,7 @@ function keptAccess(user: string, rights: Rights, what: GrantChange['what'], gra
   return {
     isAll,
     text: `the user ${user} can still ${what === 'revoke' ? 'use' : 'write'} ${isAll ? '' : 'some keys of '}${grantText(grant)} through ${source}`,
-    remedy: isAdmin ? 'change the role first' : 'revoke that, and grant only the keys that the user needs'
+    remedy: isAdmin ? 'change the role first' : 'revoke that grant, and grant only the keys that the user needs'
   }
 }
 

@@ -46,7 +46,7 @@ function checkedGrant(grant: Grant): Grant | Fault {
   const wrong = bucket === everyBucket ? undefined : bucketFault(bucket)
   if (isFault(wrong)) return wrong
   if (bucket === everyBucket && prefix !== '')
-    return fault('bad_request', 'a grant for every bucket has no prefix: name the bucket, or remove the prefix')
+    return fault('bad_request', 'a grant for every bucket cannot have a prefix: name the bucket, or remove the prefix')
   const size = Buffer.byteLength(prefix)
   if (size <= limits.grantPrefixBytesMax && !/[\ufffd\p{Surrogate}]/u.test(prefix)) return grant
   const limit = limits.grantPrefixBytesMax

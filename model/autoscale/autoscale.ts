@@ -269,7 +269,7 @@ function growth({ settings, situation, uses, atMs, least, most }: Check, memory:
   if (count >= most) return { why: `there are already ${most} hosts, the maximum`, memory, isStuck: true }
   if (atMs < memory.vetoed.joinUntilMs) return { why: 'an operator has aborted a join', memory }
   const newcomers = newcomersFor(situation, least, most)
-  if (newcomers.length === 0) return { why: `no step within the maximum of ${most} hosts would help`, memory, isStuck: true }
+  if (newcomers.length === 0) return { why: `adding hosts up to the maximum of ${most} would not help`, memory, isStuck: true }
   const why = count < least ? `there are ${count} hosts, below the minimum of ${least}` : ''
   const joining = newcomers.slice(0, situation.waiting.length).map(({ name }) => name)
   const size = count + (joining.length || newcomers.length)
@@ -294,7 +294,7 @@ function shrinkage(check: Check, memory: AutoscaleMemory): Choice {
   if (memory.shrinking < settings.shrinkLooks) return { why, memory }
   if (atMs < memory.vetoed.leaveUntilMs) return { why: 'an operator has aborted a leave', memory }
   const [waiting] = situation.waiting
-  if (waiting !== undefined) return { why: `${waiting.name} is waiting to join, so no host leaves`, memory }
+  if (waiting !== undefined) return { why: `${waiting.name} is waiting to join, so no host will be removed`, memory }
   return { step: 'shrink', why, hosts: [leaver.host], memory: afterStep(settings, memory, atMs, count, count - 1) }
 }
 
@@ -305,7 +305,9 @@ function leaverOf({ settings, situation, atMs, most }: Check, shortage: Shortage
   const isTooMany = count > most
   const isRemembered = shortage !== undefined && atMs < shortage.untilMs && count <= shortage.hosts
   if (isRemembered && !isTooMany && trafficOf(situation) > shrinkBelow * shortage.requestsPerSecond)
-    return { obstacle: `a smaller cluster was too slow for ${Math.round(shortage.requestsPerSecond)} requests a second` }
+    return {
+      obstacle: `with fewer hosts, the cluster could not keep up with ${Math.round(shortage.requestsPerSecond)} requests a second`
+    }
   return leaverFor(situation, stopsLastOnly, uses => {
     const high = uses.find(use => (isTooMany ? use.host !== undefined && use.pressure > 1 : peakOf([use]) >= shrinkBelow))
     return high && `${high.resource} would be at ${percent(peakOf([high]))} of its target`

@@ -139,7 +139,7 @@ export function leaverFor(
     const rest = members.filter(each => each !== host)
     const { layout, uses } = forecastOf(situation, rest)
     const zone = layout.quorumZones.find(each => !quorumZones.includes(each))
-    const why = zone === undefined ? objection(uses) : `zone ${zone} would hold a quorum`
+    const why = zone === undefined ? objection(uses) : `zone ${zone} would hold a majority of the replicas of some keys`
     if (why === undefined) return { host: host.name }
     obstacle ??= `without ${host.name}, ${why}`
   }

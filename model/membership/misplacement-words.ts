@@ -27,7 +27,7 @@ export function misplacementText(found: Misplacement): Advice & { readonly detai
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
       return {
         detail: `${host} is waiting to join: ${differenceOf(found)}`,
-        ...adviceOf([way(correction), way(`if ${value} is right, let it join`, ...commands)])
+        ...adviceOf([way(correction), way(`if ${value} is correct, let the host join`, ...commands)])
       }
     }
     default:

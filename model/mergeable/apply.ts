@@ -63,7 +63,7 @@ export interface Minter {
 
 export const idIsTaken = fault(
   'bad_request',
-  'this "id" was already used for another operation on the key: give each operation its own',
+  'this "id" was already used for another operation on the key: use a unique id for each operation',
   {
     outcome: 'refused'
   }

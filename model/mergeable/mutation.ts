@@ -94,7 +94,7 @@ export function isRemoval({ steps }: Mutation): boolean {
 export function misuseOf({ kind, field }: Extract<Step, { field: unknown }>, held: unknown): Fault | undefined {
   const use = typeof held === 'number' ? 'counter' : Array.isArray(held) ? 'set' : 'value'
   if (held === undefined || use === (kind === 'increment' ? 'counter' : 'set')) return undefined
-  const detail = `the field ${shown(field)} holds a ${use}, which has no operation "${kind}": use another field, or set this one`
+  const detail = `the field ${shown(field)} holds a ${use}, which does not support the operation "${kind}": use another field, or overwrite this one with "set"`
   return fault('bad_request', detail, { outcome: 'refused' })
 }
 

@@ -83,7 +83,7 @@ export function judgeHealing(facts: HealingFacts): HealingVerdict | undefined {
       const change = whyNotNow(subject, facts) ?? changeFor(subject, facts, leftMs === 0)
       if (typeof change === 'string') return { stands: 'blocked', subject, why: change }
       const keeper = runningOwnersOf(members).find(owner => isFreeToKeep(owner, members))
-      if (keeper === undefined) return { stands: 'blocked', subject, why: 'all other hosts are busy with changes of the ring' }
+      if (keeper === undefined) return { stands: 'blocked', subject, why: 'all other hosts are busy with ring changes' }
       return { stands: 'waiting', subject, change, keeper, leftMs }
     })
   const waiting = verdicts.filter(verdict => verdict.stands === 'waiting')
@@ -127,7 +127,7 @@ function whyNotNow(subject: Member, { members, promised }: HealingFacts): string
   const unsteady = owners.filter(owner => isDoubted(owner.state) || !knowsEpoch(owner, epoch))
   if (unsteady.length > 0) return `it is waiting to hear from ${namesOf(unsteady)}`
   const silent = promised && whoMayHaveEnded(subject, promised, members)
-  if (silent !== undefined) return `${silent.name} may have completed a change of the ring that no other host knows of`
+  if (silent !== undefined) return `${silent.name} may have completed a ring change that no other host knows about`
   const plan = planIn(members)?.plan
   if (plan?.isPaused === true) return 'an operator has paused a plan'
   const isStaged =
@@ -162,8 +162,8 @@ function changeFor(subject: Member, facts: HealingFacts, isDue: boolean): Staged
   if (newcomer !== undefined) return { kind: 'replace', uid: newcomer.uid, replaced: uid, isDead: true }
   const lack =
     subject.standing === 'up'
-      ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' that reports enough free space'}`
-      : 'no newcomer can replace a host that is leaving'
+      ? `zone ${zone} has no spare host${newcomers.length === 0 ? '' : ' that reports enough free space'}`
+      : 'a spare host cannot replace a host that is leaving'
   if (others.length < needed) {
     const tooFew = `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
     if (others.length > 2) return tooFew

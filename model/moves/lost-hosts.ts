@@ -43,7 +43,7 @@ export function lossOf(members: readonly Member[], shape: RingOptions): string |
   if (harmed.length === 0) return undefined
   const empty = harmed.filter(names => names.every(name => down.includes(name))).length
   return (
-    `${harmed.length} of ${owners.length} partitions have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost, and locks that are held may be given out again` +
+    `${harmed.length} of ${owners.length} partitions have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost, and locks that are still held may be granted to other clients` +
     (empty === 0 ? '' : `; ${empty} of them have no other replica, and may need a restore from a backup`)
   )
 }

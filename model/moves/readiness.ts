@@ -142,12 +142,12 @@ export function paceOf({ by }: Change, members: readonly Member[]): Pick<Plan, '
 /** @returns why the host `self` cannot start to leave now; undefined if it can */
 export function whyNotLeave(self: Member, members: readonly Member[], hostsNeeded: number): Fault | undefined {
   if (self.removing !== undefined || self.dead !== undefined)
-    return fault('bad_request', `${self.name} is removing another host: wait for that first`)
+    return fault('bad_request', `${self.name} is removing another host: wait until that is done`)
   if (self.nextWeight !== undefined)
-    return fault('bad_request', `${self.name} is changing its weight: wait for that first, or abort the plan`)
+    return fault('bad_request', `${self.name} is changing its weight: wait until that is done, or abort the plan`)
   const successor = changesOf(members).find(({ replaced }) => replaced === self)?.by
   if (successor !== undefined)
-    return fault('bad_request', `${successor.name} is replacing ${self.name}: wait for that, or abort the plan`)
+    return fault('bad_request', `${successor.name} is replacing ${self.name}: wait until that is done, or abort the plan`)
   return tooFew(self, members, hostsNeeded)
 }
 

@@ -91,13 +91,13 @@ export function judgeSuccession(facts: SuccessionFacts): SuccessionVerdict {
   const heir = members.find(each => each.name !== name && placeOf(each) === placeOf(subject) && isOwner(each, members))
   // Two owners have the same place if a new host was given the name of one that had been replaced.
   if (heir !== undefined && !isOwner(subject, members))
-    return refused(`${heir.name} has taken that place. Stop ${self.name}, or ${joinAdvice(self)}`)
+    return refused(`${heir.name} has already replaced ${name}. Stop ${self.name}, or ${joinAdvice(self)}`)
   if (isGone(subject.state)) return { stands: 'needless', why: `${name} is no longer a member` }
   if (hasRun(subject, facts))
     return refused(`${name} has been up at some point since ${self.name} first started. ${choices(facts)}`)
   if (succession.hasBegun === true) return refused(`the replacement was cancelled. ${choices(facts)}`)
   if (!isOwner(subject, members))
-    return refused(`${name} has no place on the ring. Run carillon remove ${name}, and ${joinAdvice(self)}`)
+    return refused(`${name} is not on the ring. Run carillon remove ${name}, and ${joinAdvice(self)}`)
   const why = whyNotYet(subject, facts)
   return why === undefined ? { stands: 'due', subject } : { stands: 'waiting', why }
 }
@@ -118,12 +118,12 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
     return `${self.name} is joining as part of a plan. Run carillon abort, or start another new host as the successor`
   const risk = riskOf(subject, facts)
   if (risk !== undefined) return `${risk}. To accept the loss, run ${replaceCommand(facts)}`
-  if (!facts.canHeal) return `a member runs a release that does not support this. Run ${replaceCommand(facts)}`
+  if (!facts.canHeal) return `a member runs a release that does not support automatic replacement. Run ${replaceCommand(facts)}`
   if (mayHaveWatched(subject, facts))
-    return `${self.name} has lost its data directory, so it cannot confirm that ${name} has been down ever since ${self.name} first started. If ${name} is the host to replace, run ${replaceCommand(facts)}`
+    return `${self.name} has lost its data directory, so it cannot confirm that ${name} has been down ever since ${self.name} first started. If you do want to replace ${name}, run ${replaceCommand(facts)}`
   // The command is refused while there is another plan.
   const shortcut = planIn(members) === undefined ? `. To start immediately, run ${replaceCommand(facts)}` : ''
-  if (!hasWaited) return `${name} has to stay down for a minute${shortcut}`
+  if (!hasWaited) return `${name} must first be down for a minute${shortcut}`
   if (members.some(each => each.name === name && each !== subject && !isGone(each.state)))
     return `${name} went down again while it was restoring a lost disk. Run ${replaceCommand(facts)}`
   if (members.some(each => each.name === self.name && each !== self && !isGone(each.state)))
@@ -204,5 +204,5 @@ function joinAdvice({ name }: Member): string {
 }
 
 function choices(facts: SuccessionFacts): string {
-  return `If ${facts.succession.name} is the host to replace, run ${replaceCommand(facts)}. Otherwise correct the setting replaces, or ${joinAdvice(facts.self)}`
+  return `If you do want to replace ${facts.succession.name}, run ${replaceCommand(facts)}. Otherwise correct the setting replaces, or ${joinAdvice(facts.self)}`
 }

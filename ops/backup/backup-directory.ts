@@ -81,7 +81,10 @@ export class BackupDirectory {
     const bytes = await readFile(this.cutPath(wanted))
     // The checksum covers the content, since an editor may have saved the file in another encoding.
     const manifest = decodeManifest(markedText(bytes) ?? bytes.toString('utf8'), this.cutPath(wanted))
-    if (manifest.id !== wanted) throw new BadManifest(`${this.cutPath(wanted)} is the manifest of backup ${manifest.id}`)
+    if (manifest.id !== wanted)
+      throw new BadManifest(
+        `${this.cutPath(wanted)} is the manifest of backup ${manifest.id}, which does not match its file name`
+      )
     return manifest
   }
 

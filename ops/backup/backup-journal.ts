@@ -40,7 +40,8 @@ export class BackupJournal {
   /** Opens the latest interrupted backup. @throws {WorkFailure} there is none, or it cannot be resumed */
   static async resume(directory: BackupDirectory): Promise<BackupJournal> {
     const path = (await directory.journals()).findLast(each => !/\.\d+\.ndjson$/.test(each))
-    if (path === undefined) throw new WorkFailure(`${directory.path} contains no interrupted backup: run it without --resume`)
+    if (path === undefined)
+      throw new WorkFailure(`${directory.path} contains no interrupted backup: run the backup without --resume`)
     const [head] = (await linesOf(path)) as (JournalHead | undefined)[]
     if (head?.id !== basename(path, '.ndjson') || typeof head.cluster_id !== 'string')
       throw new WorkFailure(`${path} is damaged: delete it, and run the backup without --resume`)

@@ -59,7 +59,7 @@ export class BackupDiskFull extends Error {
 
   constructor(code: string, { path, unfinished }: BackupDirectory, { done, partitions }: BackupFigures, cause: unknown) {
     const what = `the disk of ${path} is ${code === 'EDQUOT' ? 'over its quota' : 'full'} after ${done} of ${partitions} partitions`
-    const remedy = `free up space there and run it again${done === 0 ? '' : ' with --resume'}, or empty ${unfinished} and run carillon backup prune`
+    const remedy = `free up space there and run the backup again${done === 0 ? '' : ' with --resume'}, or empty ${unfinished} and run carillon backup prune`
     super(`${what}, so this backup is incomplete; earlier ones are intact: ${remedy}`, { cause })
     this.name = 'BackupDiskFull'
     this.code = code
@@ -279,7 +279,7 @@ export class BackupRun {
       this.#say(`continuing backup ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)
       return journal
     }
-    throw new WorkFailure(`the interrupted backup ${head.id} ${wrong}: run this one without --resume`)
+    throw new WorkFailure(`the interrupted backup ${head.id} ${wrong}: start a new backup, without --resume`)
   }
 
   #parentOf({ head }: BackupJournal): Promise<Manifest | undefined> {

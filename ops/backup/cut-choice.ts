@@ -15,7 +15,9 @@ export async function nextCutId(directory: BackupDirectory, beganMs: number, say
   const lastMs = Date.parse(last.replace(/^(....)(..)(..)T(..)(..)(..)Z.*/, '$1-$2-$3T$4:$5:$6Z'))
   if (Number.isNaN(lastMs)) return id
   if (lastMs > beganMs + skewMsMax)
-    say(`warning: the id of backup ${last} is ahead of this machine’s clock, so the new backup gets an even later id`)
+    say(
+      `warning: the id of backup ${last} is ahead of this machine’s clock, so the new backup gets an id that is also in the future`
+    )
   return cutIdOf(lastMs + 1_000 + (beganMs % 1_000))
 }
 

@@ -168,5 +168,5 @@ export function tooFew(owners: readonly HostView[], replies: Replies, prefix = '
   const reason = failure === undefined ? '' : `: ${failure.fault.detail}`
   const names = silent.map(({ name }) => name).join(', ')
   const count = `${owners.length - silent.length} of ${owners.length}`
-  return errorOf(fault('unavailable', `${prefix}${count} owners accepted it, but ${names} did not${reason}`))
+  return errorOf(fault('unavailable', `${prefix}${count} owners accepted the request, but ${names} did not${reason}`))
 }

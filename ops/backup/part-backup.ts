@@ -95,7 +95,7 @@ async function complete(pass: PartPass, terms: PartTerms, partition: number): Pr
         const { away: _, ...part } = await pass.read(opened, undelivered, unread)
         return away.size === 0 ? part : { ...part, away: [...away] }
       }
-      why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start them, or use --partial`
+      why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start the hosts that are down, or use --partial`
     } catch (error) {
       if (!isTemporaryError(error)) throw error
       why = error.message
@@ -246,6 +246,6 @@ function checkPage({ isPartial }: PartTerms, oversized: readonly Key[]): void {
   if (oversized.length === 0 || isPartial) return
   const names = oversized.map(key => JSON.stringify(printable(key.slice(0, 80)))).join(', ')
   throw new WorkFailure(
-    `the records of ${names} are too large to transfer: upgrade hosts that run 0.4.0 or older, merge their siblings, or use --partial`
+    `the records of ${names} are too large to transfer: upgrade hosts that run 0.4.0 or older, merge the siblings of these keys, or use --partial`
   )
 }

@@ -363,7 +363,7 @@ export class RestoreRun {
   }
 }
 
-const roomRemedy = 'Then run it again to continue, or end it with carillon restore --close'
+const roomRemedy = 'Then run the restore again to continue, or end it with carillon restore --close'
 
 function isLimited({ refusal }: RestoredRecord): boolean {
   return refusal?.code === 'rate_limited'

@@ -120,10 +120,14 @@ export class BucketAdmin {
     for (const name of ['r', 'w'] as const) {
       const isTouched = all.n !== before.n || name in properties || cleared.includes(name)
       if (isTouched && all[name] > all.n)
-        throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
+        throw badRequest(
+          `bucket property ${name} is ${all[name]}, more than n (${all.n}): set ${name} to at most ${all.n} in the same request`
+        )
     }
     if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
-      throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or omit merge')
+      throw badRequest(
+        'the property merge needs a bucket that keeps concurrent values: set resolver=siblings and type=plain, or omit merge'
+      )
     if (properties.writes === 'replace' && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
       throw badRequest('some hosts run a release that does not support writes=replace: upgrade all hosts first')
     const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
@@ -199,7 +203,7 @@ export class BucketAdmin {
     // In every release, `withJobs` and restores set the type too. So a change without it is an operator's own decision.
     if (setsType)
       throw badRequest(
-        `${hasData}, and clients that read it without jobs would get values wrapped in job envelopes: if they can handle that, run carillon bucket set ${bucket} jobs=on, without setting the type`
+        `${hasData}, and clients that read it without jobs would get values wrapped in job envelopes: if your clients can handle that, run carillon bucket set ${bucket} jobs=on, without setting the type`
       )
   }
 

@@ -37,7 +37,7 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
     why: `a restore${bucket === undefined ? '' : ` of the bucket ${bucket}`} is open`,
     remedy: [
       way(
-        'if no restore is running, run it again until it completes, or close it and leave it incomplete',
+        'if the restore is not running, run it again until it completes, or close it and leave it incomplete',
         'carillon restore --close'
       )
     ]
@@ -91,7 +91,7 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
 /** A host of a later release may report a cause that this one does not know. */
 function wordsOf(hold: DeletionHold): HoldWords {
   if (!Object.hasOwn(wordsByCause, hold.cause))
-    return { why: `a host reports ${hold.cause}`, remedy: 'ask a host that runs the newest release' }
+    return { why: `a host reports ${hold.cause}`, remedy: 'for an explanation, query a host that runs the newest release' }
   return wordsByCause[hold.cause]({ ...hold, host: hold.host ?? 'a host' })
 }
 

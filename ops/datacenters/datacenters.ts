@@ -78,7 +78,7 @@ export class DatacenterAdmin {
     const { view, table } = await this.#describe()
     const handover = handoverIn(table, view)
     if (handover?.dc !== dc)
-      throw badRequest(`${this.#host} does not know of this handover, which means that it was cancelled: start it again`)
+      throw badRequest(`${this.#host} has no record of this handover, so it must have been cancelled: start the handover again`)
     if (!handover.isComplete) {
       const next = await handoverStep(this.#core, view, handover, before, this.#timeoutMs / 3)
       if (next !== 'complete')
@@ -165,7 +165,7 @@ export class DatacenterAdmin {
     const closed = this.#uidsOf(dc, view)
     const running = handoverIn(table, view)?.dc
     if (running === dc) return
-    if (running !== undefined) throw badRequest(`datacenter ${running} is being removed: complete or cancel that first`)
+    if (running !== undefined) throw badRequest(`datacenter ${running} is being removed: complete or cancel that removal first`)
     if (wireOfAll(hostsOfAll(view)) < wireOfHandovers)
       throw badRequest('some hosts run a release that does not support the handover of a datacenter: upgrade all hosts first')
     const obstacles = await obstaclesToBegin(this.#core, view, this.#timeoutMs / 2)

@@ -239,7 +239,7 @@ function restartFindings({ host, restarted }: HostCheckup, nowMs: number): Findi
   )
   const [worst] = recent
   if (worst === undefined || worst.last_crash === null) return []
-  const others = recent.length === 1 ? '' : `, and so did ${recent.length - 1} more`
+  const others = recent.length === 1 ? '' : `, and ${counted(recent.length - 1, 'other actor')} also restarted`
   const error = worst.last_crash.error.split('\n', 1)[0]!.slice(0, errorCharactersMax)
   const what = `actor ${worst.name} restarted ${worst.restarts} times${others}; the last error was: ${error}`
   return found('restarts', { what, hosts: [host] }, { host })

@@ -72,7 +72,7 @@ export function outageWays(cluster: ClusterOutline, away: readonly HostOutline[]
 function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone, newName }: Called): Way[] {
   if (host.partitions === 0) return []
   const absent = absentNames(cluster.hosts)
-  const once = absent.length > 1 ? '; commit once, after the last replace' : ''
+  const once = absent.length > 1 ? '; commit only once, after staging all replacements' : ''
   const changes = cluster.plan?.state === 'staged' ? cluster.plan.changes : []
   const staged = changes.find(change => change.replaces === host.name && change.is_dead === true)
   if (staged !== undefined && cluster.hosts.some(each => each.name === staged.host && each.state !== 'down')) {
@@ -100,7 +100,9 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   if (absent.length > 1 || !isNamed)
     return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
   const release =
-    (cluster.wire ?? 0) < wireOfSuccessors ? '. Install the newest release that the cluster runs on it, and watch its log' : ''
+    (cluster.wire ?? 0) < wireOfSuccessors
+      ? '. On the new host, install the newest release that is in use in the cluster, and watch its log'
+      : ''
   const restage = isPlanLocked ? `. This aborts the plan that ${name} manages, so stage its changes again afterwards` : ''
   return [
     way(
@@ -134,7 +136,7 @@ function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }
   const zoneCost = zoneCostOf(cluster, [host.name], zone === host.zone ? undefined : 'its zone')
   const ofZones = (start: string): string => (zoneCost === undefined ? '' : `. ${start} ${zoneCost}`)
   if (cost !== undefined) {
-    const text = `make sure that it stays off, and continue without it, which ${cost}${ofZones('It also')}`
+    const text = `make sure that it stays shut down, and continue without it, which ${cost}${ofZones('It also')}`
     return [way(text, `carillon remove ${name} --accept-loss${wait}`)]
   }
   if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]

@@ -44,7 +44,7 @@ export async function resetLists(core: StoreCore): Promise<readonly HostView[]> 
   const unreplaced = await failureOf('replace')
   if (unreplaced !== undefined) throw incomplete(unreplaced)
   const missed = hostsOf(core).find(host => !hosts.some(each => each.uid === host.uid && each.threads === host.threads))
-  if (missed !== undefined) throw incomplete(`${missed.name} started in the meantime`)
+  if (missed !== undefined) throw incomplete(`${missed.name} started during the reset`)
   return hosts
 }
 

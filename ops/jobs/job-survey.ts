@@ -23,7 +23,7 @@ const lateAfterMs = 60_000
 const surveyMsMax = 5_000
 const noQuorum = 'too few hosts are answering, which may also keep jobs from running: see carillon status'
 const hidden =
-  'finished jobs or stale pointers hide its older jobs: try again; if the problem persists, start any hosts that are down, and run carillon jobs repair'
+  'too many finished jobs or stale job pointers had to be skipped to find the older jobs: try again; if the problem persists, start any hosts that are down, and run carillon jobs repair'
 
 /** What the surveys of one bucket remember. */
 export interface SurveyMemory {

@@ -19,7 +19,7 @@ interface Leaves {
 export function leavesOf(hosts: unknown, commits: boolean, ignoresRoom: boolean): Leaves {
   const isName = (each: unknown): each is string => typeof each === 'string' && each !== ''
   if (!Array.isArray(hosts) || hosts.length === 0 || !hosts.every(isName))
-    throw badRequest(`hosts is ${JSON.stringify(hosts)?.slice(0, 80)}: expected a list with the names of hosts`)
+    throw badRequest(`hosts is ${JSON.stringify(hosts)?.slice(0, 80)}: expected a list of host names`)
   if (hosts.length > limits.planChangesMax)
     throw badRequest(
       `${hosts.length} hosts are named, over the limit of ${limits.planChangesMax} for a plan: let them leave in smaller batches`

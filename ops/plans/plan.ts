@@ -197,7 +197,7 @@ export class PlanAdmin {
     } catch (error) {
       if (staged.length === 0 || !(error instanceof StoreError)) throw error
       // Since the check, a host has failed, or another operator has changed the plan.
-      const detail = `stopped after staging the leave of ${staged.join(', ')} (see carillon plan): ${error.fault.detail}`
+      const detail = `the request failed after staging the departure of ${staged.join(', ')} (see carillon plan): ${error.fault.detail}`
       throw errorOf(fault(error.code, detail, { outcome: 'indeterminate' }))
     }
     return this.#shown(reply)
@@ -372,7 +372,7 @@ function wantedChangeOf(input: Members): WantedChange {
         )
       return { kind: 'weight', host: name, weight }
     default:
-      throw badRequest(`change is ${JSON.stringify(change)?.slice(0, 80)}: expected join, leave, replace, weight`)
+      throw badRequest(`change is ${JSON.stringify(change)?.slice(0, 80)}: expected join, leave, replace or weight`)
   }
 }
 

@@ -101,7 +101,7 @@ export class HostProfiler {
     if (last.state === 'failed') return fault('unavailable', `the profile ${id} failed: ${last.error}`)
     if (last.state === 'running') return fault('unavailable', `the profile ${id} is still running: try again when it is done`)
     if (last.file === undefined) {
-      const detail = `the profile's file has ${last.fileBytes} bytes, over the limit of ${limits.profileBytesMax}: take a shorter one`
+      const detail = `the profile's file has ${last.fileBytes} bytes, over the limit of ${limits.profileBytesMax}: take a shorter profile`
       return fault('too_large', detail, { limit: limits.profileBytesMax, size: last.fileBytes })
     }
     return { id, offset, size: last.fileBytes, bytes: last.file.subarray(offset, offset + limits.profilePieceBytes) }

@@ -36,7 +36,7 @@ const user: Parameter<string, string> = {
   read(members, name, { body }) {
     const named = requiredTextOf(members, name)
     if ((body[name] ?? named) === named) return named
-    throw badRequest('the users in the path and in the body differ, and a user cannot be renamed: remove the one in the body')
+    throw badRequest('the path and the body name different users, but a user cannot be renamed: remove the name from the body')
   }
 }
 

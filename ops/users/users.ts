@@ -135,7 +135,7 @@ export class UserAdmin {
   async add(given: Members): Promise<UserChanged> {
     checkNames(given, ['user', 'role', 'grants', 'expires'])
     const name = textOf(given, 'user')
-    if (name === undefined) throw badRequest('the request has no "user": add the name')
+    if (name === undefined) throw badRequest('the request has no "user": add the name of the user')
     const role = roleOf(given)
     if (role === undefined) throw badRequest(`the request has no "role": add one of ${roles.join(', ')}`)
     const expiresMs = expiryOf(given['expires'])

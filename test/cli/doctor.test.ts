@@ -481,7 +481,10 @@ t.test('doctor: two of three owners are down, and a clock is wrong → two cause
       lines: ['b and c are down'],
       ways: [
         { text: /^for each host: start it again/ },
-        { text: /commit once/, commands: [/--name NEW --zone zone1 /, 'carillon replace HOST NEW', 'carillon commit --wait'] },
+        {
+          text: /commit only once/,
+          commands: [/--name NEW --zone zone1 /, 'carillon replace HOST NEW', 'carillon commit --wait']
+        },
         { commands: ['carillon remove HOST --accept-loss'] }
       ],
       effects: [/no quorum/, /writes need 2/, /reads need 2/, /^2 more/]

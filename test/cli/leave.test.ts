@@ -68,7 +68,7 @@ t.test('leave: another operator stages at the same moment → nothing begins, an
   const { site } = sixHosts()
   const leaves = site.admin('h1', 'plan.leave', { hosts: ['h4', 'h5'], commit: true })
   const other = site.admin('h1', 'plan.stage', { change: 'leave', host: 'h6' })
-  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*changes are already staged/ })
+  await rejectsWith(t, leaves, { message: /failed after staging the departure of h4, h5 .*changes are already staged/ })
   await other
   fits(t, await site.admin('h1', 'plan', { brief: true }), { plan: { state: 'staged' } })
 })

@@ -36,6 +36,6 @@ t.test('log: equal lines that name no host → one event if they are about the c
   const both = (part: LogLineShown['part'], text: string) =>
     observers(...['a', 'b'].map(host => line(host, 1, { part, text, fields: {} })))
   t.same(both('membership', "the change of a bucket's n is complete"), ['a b'])
-  t.same(both('membership', 'this host has saved its users again'), ['b', 'a'])
+  t.same(both('membership', 'this host can save the list of users again'), ['b', 'a'])
   t.same(both('storage', 'the disk is full'), ['b', 'a'])
 })

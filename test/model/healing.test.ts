@@ -56,11 +56,11 @@ t.test('healing: disks → each host that gains data needs room for it', async t
   t.equal(judged([down, disk(400), disk(400), disk(400)]), 'h2: remove h1 in 60')
   t.match(judged([down, disk(400), disk(200), disk(400)]), 'not enough free space on h3,')
   t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(700) }))), 'not enough free space on h2,')
-  t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer that reports enough free space')
+  t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no spare host that reports enough free space')
   t.equal(judged([down, disk(0), disk(0), newcomer]), 'h2: replace h4 in 60')
   t.match(
     judged([down, disk(0), disk(0), newcomer], { downMs: new Map([[1, 100]]) }),
-    'no newcomer that reports enough free space'
+    'no spare host that reports enough free space'
   )
   t.equal(judged([down, disk(0), disk(0), { ...newcomer, ...disk(1_000) }]), 'h2: replace h4 in 60')
 })
@@ -175,7 +175,7 @@ t.test('healToTwo: disks fill, but something rules two hosts out → blocked, wi
     [three, { hasOtherDatacenters: true }, /one datacenter$/],
     [three, { replicaCounts: [3, 1] }, /n = 1/],
     [three, { replicaCounts: [3, 4] }, /only to three hosts with three replicas$/],
-    [[...three, filling], { replicaCounts: [3, 4] }, /^3 hosts are too few for 4 replicas, and zone \w+ has no newcomer$/],
+    [[...three, filling], { replicaCounts: [3, 4] }, /^3 hosts are too few for 4 replicas, and zone \w+ has no spare host$/],
     [[absent, filling], {}, /not a majority/]
   ]
   for (const [rows, facts, why] of cases) fits(t, judged(rows, facts), why)

@@ -23,7 +23,7 @@ export function missingDatacenter(state: CoordinatorState, options: QuorumOption
 export function missingFault(dc: string, why: string): Fault {
   return fault(
     'quorum_unavailable',
-    `each_quorum needs a quorum in every datacenter, but ${dc} is missing (${why}): use local_quorum, or try again when it is back`
+    `each_quorum needs a quorum in every datacenter, but did not get one in ${dc} (${why}): use local_quorum, or try again when that datacenter is available`
   )
 }
 

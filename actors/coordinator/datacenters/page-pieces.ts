@@ -70,7 +70,7 @@ export class PageAssembler {
     assembly.latestMs = nowMs
     if (assembly.bytes >= page.length) {
       const records = Buffer.concat([...assembly.pieces].sort(([a], [b]) => a - b).map(([, piece]) => piece))
-      if (hash53(records) !== page.hash) throw new Error('its pieces do not match its hash')
+      if (hash53(records) !== page.hash) throw new Error('the reassembled pieces do not match their hash')
       return { records, isDeflated: page.isDeflated }
     }
     this.#assemblies.set(name, assembly)

@@ -264,7 +264,7 @@ export class Sender {
   undelivered(reason: string, context: SenderContext): boolean {
     const flight = this.#flights.get(context.correlation)
     if (flight === undefined) return false
-    const why = `it was not reached (${reason})`
+    const why = `it could not be reached (${reason})`
     this.window.missed(flight.departure)
     this.#giveUp(context.correlation, flight, why, context)
     flight.shipment.watcher?.withheld(this.#other.dc, why)

@@ -32,11 +32,11 @@ export const overtaken = fault(
 )
 export const movedAway = fault(
   'unavailable',
-  'the key has moved to other hosts during this change, which may or may not have been applied: read the key before you try again'
+  'the key moved to other hosts while it was being changed, so the change may or may not have been applied: read the key before you try again'
 )
 export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
 export const tooLate = fault('timeout', 'the request timed out while waiting behind other requests for the same key: try again')
-export const promisedTooLate = fault('timeout', 'the owners of the key answered only after the timeout: try again')
+export const promisedTooLate = fault('timeout', 'the owners of the key did not answer before the timeout: try again')
 /** Enough owners have answered, but each time another host had already started to change the key. */
 export const contentionTimeout = fault(
   'timeout',

@@ -29,7 +29,7 @@ const wouldExpire = refusal(
   'the jobs of this key would expire with its value: use a ttl of 0, and set a job that deletes the key'
 )
 const notJson = refusal(
-  `the key has jobs, so its value has to be JSON in UTF-8, nested less than ${jsonDepthMax} levels deep: send that, or delete the key with its jobs first`
+  `the key has jobs, so its value has to be JSON in UTF-8, nested less than ${jsonDepthMax} levels deep: send such a value, or first delete the key and its jobs`
 )
 const notBookkeeping = refusal(
   'the write is flagged as job bookkeeping, but changes the value or adds to its jobs: send it without that flag'
@@ -74,7 +74,7 @@ export function jobWriteOf(
   const foreign = given && before && addedMemberOf(before, given)
   if (foreign !== undefined && updatesEnvelope(request, live!))
     return refusal(
-      `the update sets the member ${JSON.stringify(foreign.slice(0, 64))} in the key's envelope, and not in its value: ` +
+      `the update sets the member ${JSON.stringify(foreign.slice(0, 64))} in the key's job envelope instead of in its value: ` +
         'change the value through store.withJobs, or write it without the envelope'
     )
   if (before === undefined || !hasWork(before) || request.mode === 'touch') return asGiven

@@ -232,7 +232,7 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
 
 const ownersAway = fault(
   'quorum_unavailable',
-  'the request depends on the current value of the key, but none of its owners answered: try again when one is back',
+  'the request depends on the current value of the key, but none of its owners answered: try again when an owner is reachable',
   { needed: 1, answered: 0 }
 )
 

@@ -25,7 +25,7 @@ export function countIn(routed: RoutedRequest, state: CoordinatorState, context:
 
 function misuseOf({ request, route: { bucket, properties } }: RoutedRequest<PutRequest>): string | undefined {
   if (request.mode !== 'put' || request.ifMatch !== '' || (request.context !== undefined && request.isContextImplied !== true))
-    return 'an increment adds to whatever number the key holds: send it without a context, a condition or replace'
+    return 'an increment always applies to the current value: send it without a context, a condition or the replace option'
   if (bucket === lockBucket) return `the bucket ${bucket} holds locks, which cannot be incremented: use another bucket`
   if (properties.jobs === 'on')
     return `the bucket ${bucket} has jobs, so its values cannot be incremented: use update, or a bucket without jobs`

@@ -9,7 +9,7 @@ import { keepTtl } from '../option-table.ts'
 
 const nothingToKeep = fault(
   'precondition_failed',
-  'the value that this context refers to has expired or is gone, so there is no expiry to keep: to write a new value, give a ttl in seconds',
+  'the value that this context refers to has expired or no longer exists, so there is no expiry to keep: to write a new value, give a ttl in seconds',
   { outcome: 'refused' }
 )
 

@@ -104,7 +104,7 @@ export class GroupOrderRun {
   /** The host that has the group in memory knows best. Only if there is none is the record changed here. */
   #skip(record: GroupRecord, key: string, seen: CausalContext, done: Changed): void {
     const { bucket, prefix, group, generation, writer } = record
-    const notFailing = fault('not_found', `this key is not failing in the group ${group}: see carillon groups`)
+    const notFailing = fault('not_found', `the group ${group} is not failing on this key: see carillon groups`)
     const inRecord = (): void => {
       const skipped = failingOf(record).find(each => each.key === key)
       if (skipped === undefined) return done(notFailing)

@@ -196,7 +196,7 @@ export class GroupRecords {
   excess(records: readonly GroupRecord[]): Fault | undefined {
     const size = records.filter(({ dc }) => dc === this.dc).length
     if (size < limits.groupsMax) return undefined
-    const detail = `there are ${size} groups of consumers, which is the limit: remove unused ones with carillon groups remove`
+    const detail = `there are ${size} consumer groups, which is the limit: remove unused ones with carillon groups remove`
     return fault('overloaded', detail, { limit: limits.groupsMax, size })
   }
 

@@ -71,7 +71,7 @@ const namedMembersMax = 1_000
 const heldMax = 4_096
 /** The caller of a request that has passed no door. */
 const embedder: GroupCaller = Object.freeze({ user: '', isProven: true, mayReset: true })
-const closed = fault('unavailable', 'this host no longer serves the group: ask again')
+const closed = fault('unavailable', 'this host no longer serves the group: send the request again')
 /** Its code is not `unavailable`, since a host that has relayed the request would then take the group over. */
 const outdated = fault(
   'overloaded',

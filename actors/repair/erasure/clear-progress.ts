@@ -155,7 +155,8 @@ function stepOfPass(
 function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | undefined {
   if (wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
     return fault('bad_request', 'some hosts run a release that cannot clear keys: upgrade all hosts first')
-  if (starts > startsMax) return fault('unavailable', 'the hosts or the properties of the bucket keep changing: try again later')
+  if (starts > startsMax)
+    return fault('unavailable', 'the cluster membership or the properties of the bucket keep changing: try again later')
   const bypassed = hostsOfAll(view).filter(({ isBypassed }) => isBypassed === true)
   const away = needsAll ? [...awayOf(view).map(({ name }) => name), ...bypassed.map(({ name }) => `the disk of ${name}`)] : []
   if (away.length === 0) return undefined
@@ -163,9 +164,13 @@ function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | 
 }
 
 function failureAt({ name }: HostView, { code, detail }: Fault): Fault {
-  return fault(code, `${name} could not delete its keys, so some are left: clear them again. It failed because ${detail}`, {
-    outcome: 'indeterminate'
-  })
+  return fault(
+    code,
+    `${name} could not delete its keys, so some remain: run the clear again. The deletion failed because ${detail}`,
+    {
+      outcome: 'indeterminate'
+    }
+  )
 }
 
 /** An acknowledged write is on W hosts, as a record or a hint. One of them takes part if fewer than W are away. */
@@ -181,7 +186,7 @@ function shortage(
   if (missing.length === 0 || missing.length < copies) return undefined
   const names = missing.map(({ name }) => name).join(', ')
   const detail = missing.some(isReachableDirectly)
-    ? `some keys may be stored only on hosts that are down or whose disk hangs (${names}): try again when they have recovered`
+    ? `some keys may be stored only on hosts that are down or have an unresponsive disk (${names}): try again when they have recovered`
     : `some keys may be stored only on hosts that are down (${names}): start or remove them, and try again`
   return fault('quorum_unavailable', detail, { needed: owning.length - copies + 1, answered: owning.length - missing.length })
 }

@@ -96,7 +96,7 @@ function advance(tree: OpenTree, { last, keys }: Stretch, { messenger, figures }
     if (!pass.hasGap && pass.failures + 1 < windowAttemptsMax) return tree.setPass({ ...pass, failures: pass.failures + 1 })
     const facts = { peer: messenger.hosts.peer.name, partition: tree.partition, attempts: windowAttemptsMax }
     if (!pass.hasGap)
-      messenger.context.log.warn(facts, 'an exchange could not repair some records: the next pass tries them again')
+      messenger.context.log.warn(facts, 'an exchange could not repair some records: they will be retried in the next pass')
     figures.abandoned++
     pass = { ...pass, hasGap: true }
     tree.note('window-skipped')

@@ -261,7 +261,7 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
       if (state.orphans.size >= limits.workOrphansMax) {
         context.log.warn(
           { uid: hexWord(uid), limit: limits.workOrphansMax },
-          'too many removed hosts still have hints: postponing the rest'
+          'hints are stored for too many removed hosts: some of these hints will be processed later'
         )
         continue
       }

@@ -304,6 +304,6 @@ function declineHint(key: Key, before: Uint8Array | undefined, after: Uint8Array
 function entriesFault(written: Siblings, local: Siblings): Fault | undefined {
   const entries = entriesOf(written.context)
   if (entries <= limits.fallbackEntriesMax || entries <= entriesOf(local.context)) return undefined
-  const detail = `the owners of the key are down, and fallbacks have accepted ${entries} writes for them, over the limit of ${limits.fallbackEntriesMax}: try again when they are back`
+  const detail = `the owners of the key are down, and fallback hosts have accepted ${entries} writes for them, over the limit of ${limits.fallbackEntriesMax}: try again when the owners are back`
   return fault('unavailable', detail, { limit: limits.fallbackEntriesMax, size: entries, outcome: 'refused' })
 }

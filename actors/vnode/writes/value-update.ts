@@ -41,7 +41,7 @@ export function updateFault(
   if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
   if (size > limit) return pairTooLarge(size, limit, 'key and value would be', 'remove some of its content')
   const detail =
-    `the value with its versions would be ${recordBytes} bytes, over the limit of ${limits.keyRecordBytesMax}: ` +
+    `the value and its version metadata would be ${recordBytes} bytes, over the limit of ${limits.keyRecordBytesMax}: ` +
     'remove some of its content, or use several keys'
   return fault('too_large', detail, { limit: limits.keyRecordBytesMax, size: recordBytes, outcome: 'refused' })
 }

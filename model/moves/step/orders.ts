@@ -34,7 +34,10 @@ export function dropObsoletePlan(draft: Draft): void {
   const first = planIn(plan.by === 'healing' ? members : members.filter(member => member.plan?.by !== 'healing'))!
   // Two operators used different hosts that had not heard of each other, or an operator overrides the autoscaler.
   if (first.plan !== plan && (!plan.isCommitted || plan.by !== undefined))
-    draft.log('warn', 'dropped the changes staged here: another plan came first', { plan: plan.id, keeper: first.keeper.name })
+    draft.log('warn', 'discarded the changes staged on this host, because another plan takes precedence', {
+      plan: plan.id,
+      keeper: first.keeper.name
+    })
   else if (isCompleted(plan, members)) draft.log('info', 'completed a plan', { plan: plan.id })
   else if (plan.by !== 'healing' || !draft.input.isHealingPostponed) return
   draft.write(without(self, 'plan'))
@@ -47,7 +50,7 @@ export function cancelVoid(draft: Draft): void {
   const { self, members } = draft
   if (roleOf(self) !== 'replacing' || changesOf(members).some(({ kind, by }) => kind === 'replace' && by === self)) return
   cancel(draft, 'replace')
-  draft.log('warn', 'the host that this one was to replace no longer has a place on the ring', { replaces: self.replaces })
+  draft.log('warn', 'the host that this one was going to replace is no longer on the ring', { replaces: self.replaces })
 }
 
 /** A host that is back keeps its place, and so does one whose healing was aborted. */

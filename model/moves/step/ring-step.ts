@@ -294,7 +294,7 @@ function actAsLeader(draft: Draft, phase: LeaderPhase, change: Change): void {
     case 'impossible': {
       const fields = { member: change.subject.name, uid: change.subject.uid, needed: draft.hostsNeeded }
       cancel(draft, change.kind)
-      return draft.log('warn', 'cancelled the departure of a host: too few would remain for all replicas', fields)
+      return draft.log('warn', 'cancelled the departure of a host: too few hosts would remain to hold all replicas', fields)
     }
     case 'ready':
       if (change.kind === 'leave' && !close(draft, draft.arrivalFor(change))) return

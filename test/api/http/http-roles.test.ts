@@ -102,7 +102,7 @@ t.test('users over HTTP: added, granted, rotated, removed → the audit names wh
     [{ user: 'x', role: 'root' }, /"role" is "root"/],
     [{ user: 'x' }, /no "role"/],
     [{ user: 'x', role: 'reader', grants: ['a/b'] }, /not a valid bucket name/],
-    [{ user: 'x', role: 'reader', grants: ['*:a'] }, /has no prefix/],
+    [{ user: 'x', role: 'reader', grants: ['*:a'] }, /cannot have a prefix/],
     [{ user: 'x', role: 'reader', grants: ['a:*'] }, /not a pattern: grant a$/],
     [{ user: 'x', role: 'reader', grants: [{ bucket: 'a', prefix: 'eu-*' }] }, /not a pattern: grant a:eu-$/],
     [{ user: 'x', role: 'reader', grants: ['a:\ud800'] }, /not valid text/],

@@ -95,7 +95,7 @@ t.test('readiness: a newcomer, and a host that is down → the command that fits
   t.match(said({ zone: 'far' }), /carillon doctor$/)
   t.match(said({ locksPlan: true }, { pace: { isPaused: false, bytesPerSecond: 0 } }), /carillon doctor$/)
   const successor = (stage: 'waiting' | 'refused') => ({ state: 'joining', succession: { of: 'b', stage, text: '' } }) as const
-  t.match(said({}, {}, successor('waiting')), /: the join continues once c has taken that place$/)
+  t.match(said({}, {}, successor('waiting')), /: the join continues once c has replaced b$/)
   const planned = { pace: { isPaused: false, bytesPerSecond: 0 } }
   t.match(said({ locksPlan: true }, planned, successor('waiting')), /: b manages the plan, so stage the join again once c has/)
   t.match(said({}, {}, successor('refused')), /: carillon replace b a --commit$/)

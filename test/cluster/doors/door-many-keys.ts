@@ -84,7 +84,7 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
     }
     fits(t, await http(0, 'PUT', '/api/v1/buckets/tallies', { merge: 'cart' }), {
       status: 400,
-      json: { detail: /no concurrent/ }
+      json: { detail: /needs a bucket that keeps concurrent values/ }
     })
     for (const item of ['milk', 'bread']) await http(1, 'PUT', '/api/v1/store/k?bucket=carts', { value: [item] })
     const merge = (carts: readonly (readonly string[])[]) => [...new Set(carts.flat())].sort()

@@ -50,7 +50,7 @@ t.test(
       (error: unknown) => error
     )
     t.ok(why instanceof StoreError)
-    t.match((why as Error).message, /dc2 is missing/)
+    t.match((why as Error).message, /did not get one in dc2/)
     const shown = await ask<ReplicationShown>(first!.httpPort, '/api/v1/replication')
     const pair = shown.pairs.find(({ from, to }) => from === 'dc1' && to === 'dc2')
     t.ok((pair?.keys ?? 0) >= keys.length, `${pair?.keys} keys are missing in dc2`)

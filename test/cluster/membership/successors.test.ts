@@ -18,7 +18,7 @@ async function replaceBesideJoin(t: Test, site: RecoverySite, whileWaiting: () =
   await site.launch(4)
   await site.untilLogged(4, 'cannot join while host-2 is down')
   await site.launch(5, '--replaces host-2')
-  await site.untilLogged(5, 'is waiting to replace host-2: host-2 has to stay down')
+  await site.untilLogged(5, 'is waiting to replace host-2: host-2 must first be down')
   t.notMatch(site.outputOf(5), 'host-5 cannot join')
   await whileWaiting()
   const isDone = async (): Promise<boolean> => {

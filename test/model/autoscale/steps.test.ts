@@ -174,7 +174,7 @@ t.test('autoscaler: the highest host is the last of its zone → another leaves,
 t.test('autoscaler: a leave would give a zone a quorum → the host stays', async t => {
   const ring = new Scaled('aabb', { stopsLastOnly: true })
   ring.members = ring.members.map(host => ({ ...host, weight: host.zone === 'b' ? 8 : 1 }))
-  fits(t, ring.look(idle), { step: 'hold', why: /^without h4, zone a would hold a quorum/ })
+  fits(t, ring.look(idle), { step: 'hold', why: /^without h4, zone a would hold a majority/ })
 })
 
 t.test('autoscaler: the numbers of the hosts do not follow their teams → one team leaves after the other', async t => {
@@ -219,7 +219,7 @@ t.test('autoscaler: free pages, other files or records that were given away fill
 t.test('autoscaler: above its target → stuck at once if no step is left, and after ten minutes if hosts do not come', async t => {
   const lookAt = (zones: string, hostsMax: number) => new Scaled(zones, { hostsMax }).look(stored(0.8))
   fits(t, lookAt('abc', 3), { step: 'hold', isStuck: true, why: /already 3 hosts, the maximum; disk at 114 %/ })
-  fits(t, lookAt('abc', 5), { step: 'hold', isStuck: true, why: /no step within the maximum of 5/ })
+  fits(t, lookAt('abc', 5), { step: 'hold', isStuck: true, why: /adding hosts up to the maximum of 5 would not help/ })
   fits(t, lookAt('abcabc', 5), { step: 'hold', isStuck: true, why: /above the maximum of 5, but without h6, disk/ })
   const ring = new Scaled('abc')
   fits(t, ring.look(stored(0.8)), { step: 'grow', isStuck: false })

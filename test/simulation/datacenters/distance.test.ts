@@ -139,6 +139,6 @@ t.test('the link is cut just before a write at each_quorum with a long timeout â
     const rig = await new DistantRig(1, 80).setUp({ ttl: 900 })
     rig.links('cut')
     const write = rig.store.bucket('b').put('k', 1, { consistency: 'each_quorum', timeoutMs })
-    fits(t, await rig.during(write.catch(({ message }: Error) => message)), /dc2 is missing/)
+    fits(t, await rig.during(write.catch(({ message }: Error) => message)), /did not get one in dc2/)
   }
 })

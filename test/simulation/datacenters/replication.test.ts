@@ -73,19 +73,19 @@ t.test('each_quorum, the link is cut → refused, with the name of the missing d
   const early = rig.client.put('h1', one!, 'v', undefined, { level: 'each_quorum' })
   t.equal(early?.kind, 'refused', 'before the hosts know that the link is cut')
   if (early?.kind === 'refused') {
-    t.match(early.fault.detail, /dc2 is missing/)
+    t.match(early.fault.detail, /did not get one in dc2/)
     t.equal(early.fault.outcome, 'indeterminate')
   }
   rig.run(20_000)
   const late = rig.client.put('h1', other!, 'v', undefined, { level: 'each_quorum' })
   t.equal(late?.kind, 'refused')
   if (late?.kind === 'refused') {
-    t.match(late.fault.detail, /dc2 is missing/)
+    t.match(late.fault.detail, /did not get one in dc2/)
     t.equal(late.fault.outcome, 'refused')
   }
   t.same(rig.client.values('h1', other!), [], 'nothing was stored')
   const read = rig.client.get('h6', one!, { level: 'each_quorum' })
   t.equal(read?.kind, 'refused')
-  if (read?.kind === 'refused') t.match(read.fault.detail, /dc1 is missing/)
+  if (read?.kind === 'refused') t.match(read.fault.detail, /did not get one in dc1/)
   t.same(crashesOf(rig.cluster), [])
 })

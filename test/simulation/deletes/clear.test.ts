@@ -284,7 +284,7 @@ for (const properties of [{ n: 1 }, { w: 1 }])
       t.same(await rig.during(orders.clear()), { deleted: keys.length })
       t.same((await rig.during(Promise.all(keys.map(key => orders.get(key, { consistency: 'all' }))))).filter(Boolean), [])
       await degrade(Number.POSITIVE_INFINITY)
-      await t.rejects(rig.during(orders.clear()), /whose disk hangs \(h3\): try again/)
+      await t.rejects(rig.during(orders.clear()), /have an unresponsive disk \(h3\): try again/)
     }
   )
 

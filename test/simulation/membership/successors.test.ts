@@ -73,7 +73,7 @@ t.test('successor: its host has just died → waits for a minute and says so, th
   rig.run(1_000)
   rig.launch('h2')
   rig.run(successionDelayMs - 5_000)
-  t.match(rig.notice('h4'), /^is waiting to replace h2: h2 has to stay down for a minute.*carillon replace h2 h4 --commit$/)
+  t.match(rig.notice('h4'), /^is waiting to replace h2: h2 must first be down for a minute.*carillon replace h2 h4 --commit$/)
   t.equal(rig.row('h4')?.isWaiting, true)
   rig.expectService(t, ['h1', 'h3', 'h4'])
   t.equal(rig.row('h4')?.place, 'h2')
@@ -206,7 +206,7 @@ for (const apartMs of [0, 3_000])
     rig.run(dueMs)
     const [heir, spare] = rig.row('h4')?.standing === 'up' ? ['h4', 'h5'] : ['h5', 'h4']
     rig.expectService(t, ['h1', 'h3', heir])
-    t.match(rig.notice(spare), `will not replace h2: ${heir} has taken that place`)
+    t.match(rig.notice(spare), `will not replace h2: ${heir} has already replaced h2`)
   })
 
 t.test('successor: its host returns as the replacement begins → that host stays, and is not replaced later', async t => {
@@ -433,7 +433,7 @@ t.test(
     t.equal(rig.plan('h2', { what: 'tell' }), 'h4 does not have its new data yet')
     rig.lose('h2')
     rig.launch('h2')
-    t.equal(rig.notice('h5'), 'is waiting to replace h2: h2 has to stay down for a minute')
+    t.equal(rig.notice('h5'), 'is waiting to replace h2: h2 must first be down for a minute')
     rig.until(() => rig.row('h5')?.standing === 'up' && rig.row('h4')?.isWaiting === true)
     t.equal(planIn(rig.members('h1')), undefined)
   }

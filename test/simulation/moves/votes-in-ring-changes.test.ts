@@ -38,5 +38,5 @@ t.test('consistent bucket: a host joins, all owners stay, and each key has one w
 t.test('consistent bucket: a host joins, and takes a key from the host that is writing it → the refusal says so', async t => {
   const refusals = seeds.flatMap(seed => refusalsInJoin(seed, 3)).filter(({ outcome }) => outcome !== 'refused')
   t.ok(refusals.length > 0)
-  for (const refusal of refusals) fits(t, refusal, { outcome: 'indeterminate', detail: /the key has moved to other hosts/ })
+  for (const refusal of refusals) fits(t, refusal, { outcome: 'indeterminate', detail: /the key moved to other hosts/ })
 })
