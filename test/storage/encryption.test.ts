@@ -150,7 +150,7 @@ t.test('a data directory says which keys it needs: one is missing → refused wi
   plain.add(keyIdOf(first))
   const both = new NeededKeys(directory)
   both.check([second, first])
-  t.throws(() => both.check([]), new RegExp(`under the key ${keyIdOf(first)}, which storage\\.keys does not contain`))
+  t.throws(() => both.check([]), new RegExp(`with the key ${keyIdOf(first)}, which storage\\.keys does not contain`))
   both.add(keyIdOf(second))
   both.keepOnly(keyIdOf(second))
   const after = new NeededKeys(directory)

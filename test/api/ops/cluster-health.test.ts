@@ -90,7 +90,14 @@ t.test('health: newcomers that are held back → problems that name the host, un
   const zoned = { a: { zone: 'east' }, b: { zone: 'west' }, c: { zone: 'north' } }
   t.same(reasonsOf(ringWith({ ...zoned, d: { ...waiting, zone: 'east' } })), [])
   fits(t, reasonsOf(ringWith({ ...zoned, d: { ...waiting, zone: 'East' } })), [
-    { code: 'host_misplaced', severity: 'problem', host: 'd', setting: 'zone', expected: ['east'], detail: /^d is waiting to join/ }
+    {
+      code: 'host_misplaced',
+      severity: 'problem',
+      host: 'd',
+      setting: 'zone',
+      expected: ['east'],
+      detail: /^d is waiting to join/
+    }
   ])
   const turnedAway = [{ kind: 'dc_unknown', host: 'x', stage: 'outside', setting: 'dc', value: 'dc1', expected: ['eu'] }] as const
   fits(t, reasonsOf({ ...ringWith({}), turnedAway }), [{ code: 'host_misplaced', host: 'x', value: 'dc1' }])
