@@ -143,9 +143,11 @@ export class HttpDrain {
       if (awaited.length === 0 && this.#handshakes.size === 0) return
       let requests = awaited.filter(connection => connection.replies.length > 0).length
       if (requests > 0) this.#usedAtMs = nowMs
-      else if (nowMs - this.#usedAtMs >= this.#quietMs) {
-        // Only Node's parser can tell an idle connection from one with incomplete headers. It leaves the latter open.
-        for (const server of this.#servers) server.closeIdleConnections()
+      const isQuiet = nowMs - this.#usedAtMs >= this.#quietMs
+      // A large pool may never be quiet. Its idle connections must not begin requests that the limit would then cut off.
+      // Only Node's parser can tell an idle connection from one with incomplete headers. It leaves the latter open.
+      if (isQuiet || endMs - nowMs < limitMs / 2) for (const server of this.#servers) server.closeIdleConnections()
+      if (isQuiet && requests === 0) {
         requests = this.#countArriving()
         if (requests === 0) return
       }

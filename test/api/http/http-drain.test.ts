@@ -135,6 +135,17 @@ t.test('drain: a request does not finish → it is cut off at the limit, with a 
   t.same(warnings, [{ requests: 1, limitMs: 50 }])
 })
 
+t.test('drain: the ports never become quiet → idle connections close while there is time left for requests', async t => {
+  const { drain, held, warnings, open, openIdle } = await rig(t, { finishMsMax: 4_000 })
+  const [busy, idle] = [await open(get('/held')), await openIdle()]
+  await until('it has begun', () => held.length === 1)
+  const drained = drain.run(0)
+  await idle.all
+  held[0]!()
+  await drained
+  t.same([repliesIn(await busy.all), warnings], [['200 close'], []])
+})
+
 t.test('drain: localhost has two addresses, and only the second has a request → it is answered', async t => {
   doubleLocalhost(t)
   const { drain, held, open, closing } = await rig(t, { host: 'localhost' })
