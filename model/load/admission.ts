@@ -66,6 +66,9 @@ export interface AdmissionTerms {
   readonly alertMs: number
 }
 
+/** A request that has less than the burst's patience divided by this is refused without an alert. */
+const patientFactor = 2
+
 /** Thresholds for a host's own queues. */
 export const admissionTerms: AdmissionTerms = Object.freeze({
   targetMs: limits.admissionTargetMs,
@@ -86,6 +89,8 @@ export class Admission {
   readonly #terms: AdmissionTerms
   /** Time since which every request has waited longer than the target; Infinity if the last one did not. */
   #standingSinceMs = Number.POSITIVE_INFINITY
+  /** The longest patience of any request since then. */
+  #patienceMs = 0
   #lastMs = Number.NEGATIVE_INFINITY
   #alertUntilMs = Number.NEGATIVE_INFINITY
 
@@ -94,7 +99,8 @@ export class Admission {
   }
 
   /**
-   * Accepts or refuses a request that leaves the queue. A refusal starts or extends the alert.
+   * Accepts or refuses a request that leaves the queue. A refusal extends the alert. It also starts one, unless the queue holds a
+   * burst of much more patient requests, which can still be served in time.
    * @param waitedMs how long the request has waited
    * @param nowMs monotonic
    * @param leftMs time until the request's deadline
@@ -108,14 +114,15 @@ export class Admission {
       this.#standingSinceMs = Number.POSITIVE_INFINITY
       return true
     }
-    if (this.#standingSinceMs > nowMs) this.#standingSinceMs = nowMs
     const patienceMs = Math.min(leftMs, patienceMsMax)
-    const isBurst =
-      nowMs >= this.#alertUntilMs &&
-      waitedMs < Math.max(waitMsMax, patienceMs) &&
-      nowMs - this.#standingSinceMs < Math.max(burstMs, patienceMs)
-    if (!isBurst) this.#alertUntilMs = nowMs + alertMs
-    return isBurst
+    this.#patienceMs = this.#standingSinceMs > nowMs ? patienceMs : Math.max(this.#patienceMs, patienceMs)
+    this.#standingSinceMs = Math.min(this.#standingSinceMs, nowMs)
+    if (this.refuseIfAlert(nowMs)) return false
+    const standingMs = nowMs - this.#standingSinceMs
+    if (waitedMs < Math.max(waitMsMax, patienceMs) && standingMs < Math.max(burstMs, patienceMs)) return true
+    const areOthersPatient = patientFactor * patienceMs < this.#patienceMs && standingMs < this.#patienceMs
+    if (!areOthersPatient) this.#alertUntilMs = nowMs + alertMs
+    return false
   }
 
   /**

@@ -85,3 +85,17 @@ t.test('admission: any history, then waits below the target → every request is
     })
   )
 })
+
+t.test('admission: an impatient request is refused in a patient burst → no alert, until the burst is out of time', async t => {
+  const admission = new Admission(terms)
+  const patient: boolean[] = []
+  const impatient: boolean[] = []
+  for (let nowMs = 0; nowMs < terms.patienceMsMax; nowMs += 100) {
+    patient.push(admission.admit(600, nowMs, 15_000))
+    impatient.push(admission.admit(600, nowMs, 400))
+  }
+  t.strictSame([[...new Set(patient)], [...new Set(impatient)]], [[true], [false]])
+  t.notOk(admission.isAlert(terms.patienceMsMax))
+  t.notOk(admission.admit(600, terms.patienceMsMax, 400))
+  t.ok(admission.isAlert(terms.patienceMsMax))
+})
