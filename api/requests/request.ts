@@ -213,7 +213,7 @@ export function identifyFailure({ message, to, traceparent }: Request, error: Er
 
 /** The request got no place in its window in time. */
 export function noRoom({ message, timeoutMs }: Request): StoreError {
-  const detail = `${message.kind}: timed out after ${timeoutMs} ms while queued behind earlier calls: raise timeoutMs, or use batch`
+  const detail = `${message.kind}: queued behind earlier calls for too long to finish within its timeout of ${timeoutMs} ms: raise timeoutMs, or use batch`
   return errorOf(fault('overloaded', detail, { outcome: 'refused' }))
 }
 

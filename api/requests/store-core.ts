@@ -425,11 +425,13 @@ export class StoreCore implements Receiver {
     if (this.#unauthorized !== undefined) return errorOf({ ...this.#unauthorized, outcome: 'refused' })
     const { inFlight, reads, writes } = this.#attempts
     const calls = reads.requests + writes.requests
-    if (window !== undefined)
-      return (
+    if (window !== undefined) {
+      const refusal =
         this.#refuseAtLimit(calls, this.requestsMax, 'requests') ??
         this.#refuseAtLimit(window.bytes, limits.clientCallBytesMax, 'bytes')
-      )
+      if (refusal !== undefined) window.waiting.defer(1)
+      return refusal
+    }
     // A program's locks, leases and feeds are counted apart from its calls, so that no burst keeps them from being renewed.
     return this.#refuseAtLimit(
       inFlight.size - calls,

@@ -113,7 +113,8 @@ export class WaitingCalls<R extends Queued<R>> {
 
   /**
    * Counts calls that wait for their key as arrivals. Otherwise the lines of the keys would hide an overload, as they admit a call
-   * only for each one that ends. @param calls negative if they stop waiting, and are about to be added
+   * only for each one that ends. So would the limit of requests, whose refusals count too.
+   * @param calls negative if they stop waiting, and are about to be added
    */
   defer(calls: number): void {
     this.#arrivals += calls
@@ -154,7 +155,7 @@ export class WaitingCalls<R extends Queued<R>> {
     // Later calls get only every second place, or a pool of workers would keep its own first calls waiting.
     const hasSlack = slackFactor * neededMs < turn.deadlineMs - nowMs
     this.#hasPassed = !this.#hasPassed && hasSlack && turn.size >= burstMin
-    return (this.#hasPassed ? turn.last.behind : undefined) ?? oldest
+    return (this.#hasPassed ? firstBehindBursts(turn, burstMin) : undefined) ?? oldest
   }
 
   #passes(newest: R, oldest: R): boolean {
@@ -193,6 +194,13 @@ export class WaitingCalls<R extends Queued<R>> {
     if (behind === undefined) this.#last = ahead
     else behind.ahead = ahead
   }
+}
+
+/** The oldest call behind this burst that is not part of a burst itself. If there is none, the first call of the next burst. */
+function firstBehindBursts<R extends Queued<R>>({ last }: Turn<R>, burstMin: number): R | undefined {
+  let call = last.behind
+  while (call?.turn !== undefined && call.turn.size >= burstMin) call = call.turn.last.behind
+  return call ?? last.behind
 }
 
 function madeMs<R>({ deadlineMs, timeoutMs }: Queued<R>): number {

@@ -42,12 +42,12 @@ function rigOf(answer: RequestHandler, options: Partial<StoreCoreOptions> = {}) 
 }
 
 /** Each host serves `perTick` requests every 10 ms, in order, and refuses those beyond `queueMax`. */
-function busyRig(perTick: number, queueMax = Number.POSITIVE_INFINITY) {
+function busyRig(perTick: number, queueMax = Number.POSITIVE_INFINITY, options: Partial<StoreCoreOptions> = {}) {
   const queues = new Map(hosts.map(host => [threadAddressOf(host, 'data-0'), [] as StoreRequest[]]))
   const { cluster, core } = rigOf((request, at, { message }) => {
     if (message.kind === 'host-check') return undefined
     return queues.get(at)!.length >= queueMax ? full : void queues.get(at)!.push(request)
-  })
+  }, options)
   const speed = { perTick }
   const tick = (): void => {
     for (const host of hosts)
@@ -159,6 +159,13 @@ for (const perTurn of [45, 90])
     const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
     t.ok(medianMs < 400, `${medianMs} ms`)
   })
+
+t.test('overload: the queue reaches requestsMax → new calls still go first', async t => {
+  const rig = busyRig(10, Number.POSITIVE_INFINITY, { requestsMax: 5_800 })
+  const tookMs = (await paced(rig, 90, 8_000)).slice(-27_000, -9_000).filter(ms => ms !== undefined)
+  const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
+  t.ok(medianMs < 400, `${medianMs} ms`)
+})
 
 t.test('overload: it lasts → calls that were passed are refused long before their timeout', async t => {
   const rig = busyRig(10)
@@ -341,6 +348,24 @@ for (const [count, timeoutMs, passes] of [
       t.ok(slowestMs < (passes ? 600 : 2_000), `${slowestMs} ms`)
     }
   )
+
+t.test('burst: two of them wait → a later call passes both', async t => {
+  interface Call extends Queued<Call> {}
+  const waiting = new WaitingCalls<Call>()
+  const addTurn = (size: number): Call[] => {
+    const calls = times(
+      size,
+      (): Call => ({ timeoutMs: 9_000, deadlineMs: 9_000, ahead: undefined, behind: undefined, turn: undefined })
+    )
+    for (const call of calls) waiting.add(call, 0)
+    waiting.endTurn()
+    return calls
+  }
+  const [[first], , [quiet]] = [addTurn(10), addTurn(10), addTurn(1)]
+  for (let answer = 0; answer < 100; answer++) waiting.answered(200)
+  t.equal(waiting.choose(200, 10, 0), quiet)
+  t.equal(waiting.choose(200, 10, 0), first)
+})
 
 t.test('burst: it is passed by later calls → the calls on one key keep their order', async t => {
   const { store, cluster, replica, run } = storeRig()
