@@ -113,9 +113,12 @@ export class RouteWatch {
     })
   }
 
-  /** Whether this server has a route to any other, be it a member or not. */
+  /**
+   * Whether this server has a working route to any other, be it a member or not. A connection to a port for clients is briefly
+   * listed as a route too, but no server gives its name through it.
+   */
   async hasRoute(): Promise<boolean> {
-    return (await this.#routed()).size > 0
+    return [...(await this.#routed()).keys()].some(name => name !== '')
   }
 
   /** Names of the servers to which this one currently has a route, and how long they have had it. */
