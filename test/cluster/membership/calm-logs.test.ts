@@ -41,7 +41,7 @@ t.test('hosts join, are replaced, leave and restart → no host logs a warning',
   const settle = async (step: string, count: number): Promise<void> => {
     const isSettled = async (): Promise<boolean> => {
       const { hosts, health, plan } = await store.admin('cluster')
-      return health.healthy && plan === null && hosts.filter(({ state }) => state === 'up').length === count
+      return health.healthy && plan === null && hosts.length === count && hosts.every(({ state }) => state === 'up')
     }
     await until(`the end of ${step}`, isSettled, stepMsMax)
     t.same(warnings.splice(0), [], step)
@@ -60,7 +60,13 @@ t.test('hosts join, are replaced, leave and restart → no host logs a warning',
   await store.admin('plan.commit')
   await settle('a replacement', 4)
 
-  await store.admin('plan.stage', { change: 'leave', host: 'host-5' })
+  // A successor accepts another change only once it has heard that the former host is gone.
+  const isStaged = () =>
+    store.admin('plan.stage', { change: 'leave', host: 'host-5' }).then(
+      () => true,
+      (error: Error) => (error.message.includes('has just replaced') ? false : Promise.reject(error))
+    )
+  await until('the leave is staged', isStaged, stepMsMax)
   await store.admin('plan.commit')
   await settle('a leave', 3)
 

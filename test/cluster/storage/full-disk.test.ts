@@ -135,7 +135,7 @@ t.test(
     const { host, store } = await start()
     const keys = await outlast(t, disk, store, () => store.close().then(() => host.signal('SIGTERM')))
     t.same(await host.ended, { status: 0, signal: null })
-    t.equal(host.err.match(/the table can be written again/g)?.length, 2)
+    t.equal(host.err.match(/(?<!until )the table can be written again/g)?.length, 2)
     t.notMatch(host.err, /Write error|Input\/output error|crashed/, 'no write of LMDB failed')
     t.same(await lostOf((await start()).store, keys), [])
   }
