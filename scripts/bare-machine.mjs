@@ -21,11 +21,11 @@ const usage = `node scripts/bare-machine.mjs [words] [options]
   --user   run as a user without root`
 
 const sensitiveFiles = Object.entries({
-  api: 'certificate-login http-certificate',
+  api: 'certificate-login http/http-certificate',
   browser: 'visit',
   bus: 'endpoint-certificates nats-tls',
   cli: 'completion credentials',
-  cluster: 'readme',
+  cluster: 'examples/readme',
   deploy: 'deployment file-forms host-tls kubernetes-actuator nats-setup',
   project: 'command go-example',
   storage: 'directory-lock disk-failure durable-file recovery reserve table-commits'
