@@ -46,8 +46,9 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
   const heir = shown.heir === undefined ? '' : `; ${shown.heir} has taken over its consistent buckets`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
   if (shown.waits_for !== undefined) {
-    const remedy = `wait for ${shown.waits_for.join(', ')} and run this command again, or add --accept-loss`
-    throw new CommandFailure(`the consistent buckets of ${datacenter} are not served yet: ${remedy}`)
+    const problem = `the consistent buckets of ${datacenter} are unavailable until another datacenter takes them over`
+    const remedy = `wait for ${shown.waits_for.join(', ')}, then run this command again`
+    throw new CommandFailure(`${problem}: ${remedy}. To skip the wait and risk losing writes, add --accept-loss`)
   }
   if (shown.heir !== undefined) await repairAfterLoss(terminal, cluster, true)
 }

@@ -99,7 +99,11 @@ export const bucketSchema = {
     isOptional: true,
     about: 'Maximum number of concurrent requests'
   },
-  watchers: { ...limit('open change feeds', limits.watchersMax), isOptional: true, about: 'Maximum number of change feeds' },
+  watchers: {
+    ...limit('open change feeds', limits.watchersMax),
+    isOptional: true,
+    about: 'Maximum number of change feeds. Each thread counts them separately'
+  },
   retention: {
     type: { kind: 'whole', max: 2 ** 31, unit: 'seconds' },
     default: 86_400,

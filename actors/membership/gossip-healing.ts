@@ -147,7 +147,7 @@ function countPostponement(state: GossipState, passedMs: number, context: Gossip
 /** Holds healing back for `ms` from now, and so aborts its plan; 0 ends a postponement. @returns why that is refused */
 export function postponeHealing(state: GossipState, ms: number, context: GossipContext): Fault | undefined {
   if (!speaks(state, wireOfJointJoinsAndHealing))
-    return fault('bad_request', 'the cluster does not heal while a host runs an earlier release: upgrade all hosts first')
+    return fault('bad_request', 'healing is not available while a host runs an earlier release: upgrade all hosts first')
   const id = (postponementIn(ringRowsOf(state))?.id ?? 0) + 1
   announce(state, { postponement: { id, ms } }, context)
   context.log.info({ ms }, ms === 0 ? 'healing is no longer postponed' : 'healing is postponed')
@@ -198,7 +198,7 @@ export function healingStatusOf(
   const { name: host } = verdict.subject
   if (verdict.stands === 'blocked') {
     const command = removalCommandOf(host, ringRowsOf(state), hostsNeeded(state))
-    const text = `${host} is down, and the cluster does not heal: ${verdict.why}. Start it, replace it, or run ${command}`
+    const text = `${host} is down, and will not be replaced or removed automatically: ${verdict.why}. Start it, replace it, or run ${command}`
     return { stands: 'blocked', host, postponedMs, text }
   }
   const { change } = verdict

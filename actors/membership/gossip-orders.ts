@@ -281,7 +281,10 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
     const why = few?.detail ?? `${self.name} is busy with another ring change: send the request to another host`
     return {
       ...few,
-      ...fault('bad_request', `${why}; or upgrade all running hosts, and then repeat the removal with --accept-loss`)
+      ...fault(
+        'bad_request',
+        `${why}. Some hosts run a release that cannot force a removal. To remove ${name} anyway, upgrade all running hosts, and then repeat the removal with --accept-loss`
+      )
     }
   }
   const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined

@@ -182,7 +182,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const { updates, ports } = this.#site
     if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
       throw badRequest(
-        'a value with jobs cannot have a ttl, since its jobs would expire with it: schedule a job that deletes the value instead'
+        'a key that can hold jobs cannot have a ttl, since its jobs would expire with it: schedule a job that deletes the value instead'
       )
     checkNames(options, optionNames)
     const name = this.#keyOf(key)
@@ -211,7 +211,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   }
 
   #keyOf(key: string): Key {
-    if (typeof key !== 'string') throw bad('the key of a value with jobs', key, 'a string')
+    if (typeof key !== 'string') throw bad('the key', key, 'a string')
     return keyIn(this.name, key)
   }
 }

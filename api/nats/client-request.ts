@@ -32,7 +32,7 @@ export function clientRequestOf(
   if (kind === 'host-check') {
     const { put } = given
     if (!isWholeNumber(put, 0, Number.MAX_SAFE_INTEGER))
-      return fault('bad_request', '"put" is not a valid request number: send a whole number')
+      return fault('bad_request', 'the field "put" is not valid: expected the correlation ID of the put, a whole number')
     return { kind, put, replyTo: message.replyTo as never }
   }
   if (kind === 'peek-list') return peekListOf(message, given)
@@ -87,7 +87,7 @@ function marked(isBookkeeping: boolean, request: StoreRequest): StoreRequest {
 
 const malformedPeek = fault(
   'bad_request',
-  'the peek is malformed: expected a replica number as slot, true or false as isDigest, and the epoch of a ring'
+  'a direct read of a replica is malformed: "slot" must be a replica number, "isDigest" a boolean, and "epoch" the epoch of a ring'
 )
 
 function peekListOf(message: Message, given: Readonly<Record<string, unknown>>): PeekListRequest | Fault {

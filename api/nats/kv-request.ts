@@ -180,7 +180,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
       if (isFault(deadlineWallMs)) return deadlineWallMs
       given.lateness = { deadlineWallMs, ...given.lateness }
     } else if (lower === 'if-none-match') {
-      if (value !== '*') return badParameter(name, value, '*, since this header accepts ETags only over HTTP')
+      if (value !== '*') return badParameter(name, value, '"*". An ETag in this header works only over HTTP')
       given.isCreate = true
     } else if (lower === 'carillon-context') {
       if (operation === 'get') continue

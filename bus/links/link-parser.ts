@@ -127,7 +127,7 @@ abstract class StreamParser {
   #takeMessage(line: Buffer, words: number, hasHeaders: boolean, chunk: Buffer, next: number): number {
     const leading = this.#leading
     const replies = words - leading - (hasHeaders ? 2 : 1)
-    if (replies < 0 || replies > 1) throw new LinkProtocolError('a message needs a subject and a size')
+    if (replies < 0 || replies > 1) throw new LinkProtocolError('the first line of a message has the wrong number of arguments')
     const subject = wordOf(line, 1)
     const id = leading === 2 ? 0 : numberOf(line, 2, Number.MAX_SAFE_INTEGER)
     const reply = replies === 0 ? '' : wordOf(line, leading)
@@ -184,12 +184,12 @@ export class LinkParser extends StreamParser {
   }
 
   #subscribe(line: Buffer, words: number): void {
-    if (words < 2 || words > 3) throw new LinkProtocolError('SUB takes a subject and an id')
+    if (words < 2 || words > 3) throw new LinkProtocolError('wrong number of arguments: expected SUB <subject> [queue] <sid>')
     this.#commands.subscribe(wordOf(line, 0), words === 2 ? undefined : wordOf(line, 1), wordOf(line, words - 1))
   }
 
   #unsubscribe(line: Buffer, words: number): void {
-    if (words < 1 || words > 2) throw new LinkProtocolError('UNSUB takes an id and a number')
+    if (words < 1 || words > 2) throw new LinkProtocolError('wrong number of arguments: expected UNSUB <sid> [max_msgs]')
     this.#commands.unsubscribe(wordOf(line, 0), words === 1 ? undefined : numberOf(line, 1, Number.MAX_SAFE_INTEGER))
   }
 }
@@ -265,5 +265,5 @@ function optionsOf(text: string): Readonly<Record<string, unknown>> {
   } catch {
     // Reported below.
   }
-  throw new LinkProtocolError('CONNECT takes a JSON object')
+  throw new LinkProtocolError('the argument of CONNECT is not a JSON object')
 }

@@ -38,7 +38,8 @@ export const clientLimits = {
     minimum: 0,
     maximum: limits.watchersMax,
     onChange: applies(),
-    description: 'Maximum number of change feeds and event streams that one client may have open on this host. 0 means no limit.'
+    description:
+      'Maximum number of change feeds and event streams that one client may have open. Each thread counts them separately. 0 means no limit.'
   }),
   httpConnections: Type.Integer({
     key: 'limits.httpConnections',

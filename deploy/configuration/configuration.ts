@@ -332,7 +332,10 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
       'the name of another host: a host that has lost its disk does not need this setting to rejoin under its own name'
     )
   else if (checked.replaces !== '' && checked.join.length === 0)
-    refuse('replaces', 'empty unless `join` names running hosts, since this host would otherwise create a new cluster')
+    refuse(
+      'replaces',
+      'no value, because `join` is not set and this host would create a new cluster. To replace a host, list running hosts in `join`'
+    )
   refuseGateways(checked, refuse)
   refuseSharedPorts(checked, refuse)
   problems.push(...securityProblems(checked, sources))

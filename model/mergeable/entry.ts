@@ -108,7 +108,7 @@ export function entryOf(version: Sibling): Entry | undefined {
   if (kind === 'log') return { kind, field: undefined, content: undefined }
   const parts = partsIn(plainVersion(version).value)
   if (parts === undefined || !isContent(kind, parts[0]))
-    throw new MalformedValue(version, 'it is not a valid entry of a mergeable value')
+    throw new MalformedValue(version, 'it is not a valid part of a counter, set, map, register or flag')
   const [content, field, order] = parts
   return { kind, field, content, order: Array.isArray(order) ? order : undefined }
 }
@@ -133,7 +133,7 @@ export function logOf(versions: readonly Sibling[]): MutationLog {
     try {
       return decodeLog(plainVersion(version).value)
     } catch (error) {
-      throw error instanceof MalformedBytes ? new MalformedValue(version, 'it is not a valid log of mutations') : error
+      throw error instanceof MalformedBytes ? new MalformedValue(version, 'its log of applied operations is malformed') : error
     }
   })
   return joinedLog(logs)

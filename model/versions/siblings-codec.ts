@@ -202,7 +202,8 @@ function readPreamble(cursor: Cursor): number {
   cursor.at = 1
   const length = readVarint(cursor)
   const end = cursor.at + length
-  if (end > cursor.bytes.length) throw new MalformedBytes('the data ends in the middle of the causal header', cursor.bytes.length)
+  if (end > cursor.bytes.length)
+    throw new MalformedBytes('the data ends in the middle of the version header', cursor.bytes.length)
   return end
 }
 
@@ -232,10 +233,10 @@ function writeVersion(bytes: Buffer, offset: number, { contentType, expiresMs, m
 function readVersionDots(cursor: Cursor, context: CausalContext, headerEnd: number): readonly number[] {
   const start = cursor.at
   const dots = readDots(cursor, false)
-  if (cursor.at !== headerEnd) throw new MalformedBytes('the causal header does not match its declared length', cursor.at)
+  if (cursor.at !== headerEnd) throw new MalformedBytes('the version header does not match its declared length', cursor.at)
   for (let i = 0; i < dots.length; i += 2) {
     if (!covers(context, dots[i]!, dots[i + 1]!))
-      throw new MalformedBytes(`the context does not cover version ${dots[i]}:${dots[i + 1]}`, start)
+      throw new MalformedBytes(`the record's version history does not include its own version ${dots[i]}:${dots[i + 1]}`, start)
   }
   return dots
 }

@@ -40,7 +40,7 @@ export class DotReused extends Error {
   readonly vnode: VnodeId
   readonly counter: number
   constructor(dot: Dot) {
-    super(`dot ${dot.vnode}:${dot.counter} was already used: mint a new dot for each write`)
+    super(`version ${dot.vnode}:${dot.counter} was already used for this key: each write needs a new one`)
     this.name = 'DotReused'
     this.vnode = dot.vnode
     this.counter = dot.counter

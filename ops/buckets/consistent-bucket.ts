@@ -38,8 +38,10 @@ export function misfitOf(
   const { n = replicas, resolver = 'siblings', durability = 'flushed' } = properties
   const votes = quorumOf(replicas)
   if (n !== replicas) return misfit('n', n, `${replicas}, the same as for the whole cluster`)
-  if (resolver !== 'siblings') return misfit('resolver', resolver, 'none, since there are no concurrent values')
-  if (durability !== 'flushed') return misfit('durability', durability, 'flushed, since votes must survive a power failure')
+  if (resolver !== 'siblings')
+    return misfit('resolver', resolver, '"siblings", the default. Such a bucket has no conflicts to resolve')
+  if (durability !== 'flushed')
+    return misfit('durability', durability, '"flushed". Such a bucket relies on its writes surviving a power failure')
   for (const name of ['r', 'w'] as const) {
     const needed = properties[name] ?? 0
     if (needed > 0 && needed < votes) return misfit(name, needed, `at least ${votes}, which is a majority, or 0`)

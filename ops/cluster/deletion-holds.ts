@@ -79,8 +79,8 @@ const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
     remedy: `check the load, the disk and the network of ${host}`
   }),
   refused: ({ host, detail }) => ({
-    why: `${host} refused one of the steps${detail === undefined ? '' : ` (${detail})`}`,
-    remedy: [way(`check the disk of ${host}, and its log`, 'carillon log')]
+    why: `the checks that precede erasing failed on ${host}${detail === undefined ? '' : ` (${detail})`}`,
+    remedy: [way(`check the disk and the log of ${host}`, 'carillon log')]
   }),
   unproved: () => ({
     why: 'the owners cannot confirm yet that they have seen all earlier writes',

@@ -47,7 +47,8 @@ function jobFindings(shown: JobBucketShown, jobs: JobsShown, wire: number): Find
   const { oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
   const retry = (state: FailedState): Way => retryWay(jobs, bucket, state, wire)
   const seen = (state: FailedState | 'late', count: number, oldestMs?: number): Seen => {
-    const age = oldestMs === undefined ? '' : `, for up to ${durationText(oldestMs / 1_000)}`
+    const oldest = `${count === 1 ? 'it' : 'the oldest'} has been ${state === 'late' ? 'due' : state}`
+    const age = oldestMs === undefined ? '' : ` (${oldest} for ${durationText(oldestMs / 1_000)})`
     return {
       what: `${more ? 'at least ' : ''}${counted(count, 'job')} of ${bucket} ${count === 1 ? 'is' : 'are'} ${state}${age}`,
       why: state === 'late' ? undefined : failureText(jobs, shown, state)

@@ -42,8 +42,8 @@ const kinds: readonly Kind[] = [
     isBroken: ({ probes, links }) => links?.state === 'failing' && probes.state === 'directly',
     isWorking: ({ links }) => links?.state === 'open',
     since: ({ links }) => links?.since ?? null,
-    each: other => `cannot connect to the threads of ${other}`,
-    mutual: 'cannot connect to each other’s threads',
+    each: other => `cannot connect to the direct-link ports of ${other}`,
+    mutual: 'cannot connect to each other’s direct-link ports',
     back: (from, to) => `${to} does not have this problem with ${from}`
   }
 ]

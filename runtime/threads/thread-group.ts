@@ -74,7 +74,7 @@ export class ThreadGroup {
     // Handles threads that died while others were starting.
     for (const thread of this.#threads.values()) {
       if (thread.state === 'stopped')
-        this.#onEnd({ name: thread.name, life: 1, error: new Error('it ended while its group was starting') })
+        this.#onEnd({ name: thread.name, life: 1, error: new Error('the thread exited while others were still starting') })
     }
   }
 

@@ -71,7 +71,9 @@ export function segmentsIn(directory: string): SegmentName[] {
 export function checkGeneration(directory: string, generation: number | undefined): void {
   const last = existsSync(logDirectory(directory)) ? segmentsIn(directory).at(-1) : undefined
   if (last !== undefined && generation !== undefined && last.generation > generation)
-    throw new Error(mixedFiles(directory, `${segmentFile(last)} is from a later run than the identity file`))
+    throw new Error(
+      mixedFiles(directory, `${segmentFile(last)} was written after a later start of the host than the identity file records`)
+    )
 }
 
 /**
@@ -222,7 +224,7 @@ export class LogPosition {
     // Further step files do no harm without segments: a copy was laid over a host that had stopped cleanly.
     const fits = steps.includes(step) || (mayLag && steps.includes(step - 1))
     if (!fits || (steps.length > 1 && pending.length > 0))
-      return `the table is at step ${step}, but the log is at ${steps.join(' and ') || 'none'}`
+      return `the table is at checkpoint ${step}, but the commit log records ${steps.join(' and ') || 'no checkpoint'}`
     if (hasLast && !isDone(last.name, this.#position)) {
       const file = segmentFile(last.name)
       const { entries, isCopy, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
@@ -304,7 +306,7 @@ function gapIn(segments: readonly SegmentName[], { generation, numbers, last }: 
     if (last !== undefined && bySegment(name, last.name) === 0) continue
     const before = reached[name.thread] ?? 0
     if (generation !== undefined && name.generation !== generation)
-      return `${segmentFile(name)} is from a different run than the table`
+      return `${segmentFile(name)} and the table were written during different runs of the host`
     if (name.number <= before) return `${segmentFile(name)} is older than the table`
     if (name.number > before + 1 && !startsSeries(name)) return `the segment before ${segmentFile(name)} is missing`
     reached[name.thread] = name.number

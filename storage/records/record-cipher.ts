@@ -122,7 +122,7 @@ export class RecordCipher implements RecordFormat {
     if (why !== undefined) throw new CorruptRecord(key, why)
     const body = this.#decrypted(framed, length, partition, key)
     if (body === undefined) throw new UnknownKey(framed.toString('hex', idAt, nonceAt))
-    if (body === 'changed') throw new CorruptRecord(key, 'it was changed without the encryption key')
+    if (body === 'changed') throw new CorruptRecord(key, 'it failed authentication, so it may have been tampered with')
     const payload = allocate(body.length)
     payload.set(body)
     return payload

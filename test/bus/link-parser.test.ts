@@ -98,7 +98,7 @@ t.test('link parser: a line or payload over its limit, a wrong length or an unkn
     [`PUB a ${limits.linkPayloadBytesMax + 1}\r\n`, /not a number from 0 to 1048576/],
     ['PUB a 1\r\nxyz\r\n', /does not end at its declared size/],
     ['HPUB a 9 3\r\n', /9 is not a number from 0 to 3/],
-    ['CONNECT 7\r\n', /takes a JSON object/],
+    ['CONNECT 7\r\n', /is not a JSON object/],
     ['GET / HTTP/1.1\r\n', /Unknown Protocol Operation/]
   ] as const)
     throwsWith(t, () => parser().parser.take(Buffer.from(bytes)), { name: 'LinkProtocolError', message: why }, bytes.slice(0, 20))

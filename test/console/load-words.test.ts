@@ -54,7 +54,7 @@ t.test(
     t.equal(reachSentence({ hosts: ['a'], silent: [], unreached: ['b'], pairs: [] }), '1 host is not answering.')
     fits(t, reachConcerns(reach), [
       { title: 'a cannot reach b directly; b can reach a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
-      { title: /^b cannot connect to the threads of c/, next: /^Open the ports/ }
+      { title: /^b cannot connect to the direct-link ports of c/, next: /^Open the ports/ }
     ])
     const many = Array.from({ length: 10 }, (_, at) => ({ ...cut, from: `x${at}`, to: `y${at}` }))
     fits(t, reachConcerns({ ...reach, pairs: many }), [{ title: '10 connections between hosts are broken' }])

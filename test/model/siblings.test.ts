@@ -110,7 +110,7 @@ t.test('I6 write: a dot that the replica or the client has already seen → DotR
   t.throws(() => write(local, emptyContext, sibling(1, 4)), DotReused)
   throwsWith(t, () => write(local, withDot(emptyContext, 1, 6), sibling(1, 6)), {
     name: 'DotReused',
-    message: /dot 1:6 was already used/
+    message: /version 1:6 was already used/
   })
 })
 

@@ -158,9 +158,10 @@ function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | 
   if (starts > startsMax)
     return fault('unavailable', 'the cluster membership or the properties of the bucket keep changing: try again later')
   const bypassed = hostsOfAll(view).filter(({ isBypassed }) => isBypassed === true)
-  const away = needsAll ? [...awayOf(view).map(({ name }) => name), ...bypassed.map(({ name }) => `the disk of ${name}`)] : []
-  if (away.length === 0) return undefined
-  return fault('unavailable', `a consistent bucket can be dropped only while all hosts are up: wait for ${away.join(', ')}`)
+  const away = [...awayOf(view).map(({ name }) => name), ...bypassed.map(({ name }) => `the disk of ${name} to recover`)]
+  if (!needsAll || away.length === 0) return undefined
+  const condition = bypassed.length === 0 ? 'all hosts are up' : 'all hosts are up and their disks are healthy'
+  return fault('unavailable', `a consistent bucket can be dropped only while ${condition}: wait for ${away.join(', ')}`)
 }
 
 function failureAt({ name }: HostView, { code, detail }: Fault): Fault {

@@ -150,7 +150,7 @@ export class FloorRound {
     if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) this.#task.stop(differ)
     yield* this.#flush()
     if (counterOf(this.#seenByProbe, ownId) === 0)
-      this.#task.stop(refusalBy(this.#context.host, 'it lost a write in the meantime'))
+      this.#task.stop(refusalBy(this.#context.host, 'it lost a write during the check'))
   }
 
   *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {
@@ -161,7 +161,8 @@ export class FloorRound {
     for (const [at, reply] of replies.entries()) {
       const { name } = this.#owners[at]!
       const root = reply.kind === 'roots' && reply.classes === hash ? reply.trees.find(tree => tree.n === n) : undefined
-      if (reply.kind !== 'roots' || root === undefined) return this.#task.stop(refusalBy(name, 'it has no tree for these keys'))
+      if (reply.kind !== 'roots' || root === undefined)
+        return this.#task.stop(refusalBy(name, 'it has no Merkle tree for the partition'))
       if (reply.corrupt > 0) return this.#task.stop([{ cause: 'damage', host: name }, `${name} has damaged records`])
       roots.push(root)
     }

@@ -28,7 +28,7 @@ t.test(
       reachTroubles(shown).map(({ code, hosts, text }) => [code, ...hosts, text].join(' ')),
       [
         'unreachable a cannot reach b directly; b can reach a',
-        'links_blocked c cannot connect to the threads of b; b does not have this problem with c'
+        'links_blocked c cannot connect to the direct-link ports of b; b does not have this problem with c'
       ]
     )
     const ofB = (await ask('GET', '/api/v1/reach?host=b')).json()
