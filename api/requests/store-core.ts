@@ -390,6 +390,7 @@ export class StoreCore implements Receiver {
     if (this.view === undefined) {
       return Promise.reject(errorOf(fault('unavailable', 'the ring is not known yet: wait for ready()', { outcome: 'refused' })))
     }
+    if (window?.waiting.turnAway(timeoutMs) === true) return this.#attempts.refuseSoon()
     const nowMs = this.clock.now()
     const request = new Request(correlation, message, positionOf(message.key), nowMs + timeoutMs, timeoutMs)
     request.isInSeries = isInSeries

@@ -7,18 +7,25 @@ const overloadFactor = 1.1
 /** An overload is lasting after this many such periods in a row. */
 const lastingPeriods = 3
 /**
- * Of this many periods, one refuses no passed calls. A pool of workers replaces each call that is refused, so it could otherwise
+ * Of this many periods, one refuses no calls early. A pool of workers replaces each call that is refused, so it could otherwise
  * keep up an overload whose cause has gone.
  */
 const periodsPerProbe = 4
 /** After this many periods, the overload has to show again with the calls in order. This ends it for pools with short timeouts. */
 const overloadedPeriodsMax = 60
+/** An overload resumes if it shows for this many periods in a row, within `resumeMsMax` of its end. A burst shows for only one. */
+const resumingPeriods = 2
+const resumeMsMax = 3_000
 /** A burst is passed only while it has this many times the time left that the queue needs. */
 const slackFactor = 3
 /** In an overload, a call keeps its place if its timeout is this many times that of the newest call. */
 const patienceFactor = 1.25
 /** In an overload, a call is refused once it is this much older than the newest. Until then it blocks later calls on its key. */
 export const passedMsMax = limits.admissionBurstMs
+/** New calls that may wait for each answer in an overload. Higher: more wait in vain. Lower: throughput recovers more slowly. */
+const waitingPerAnswer = 1.25
+/** At most this many others are turned away for each answer, so that a pool of workers cannot fail all its work during a stall. */
+const turnedAwayPerAnswer = 8
 
 /** The waiting calls that the program made in one turn of the event loop. They are neighbours in the queue. */
 interface Turn<R> {
@@ -43,7 +50,7 @@ export interface Queued<R> {
  * The calls that wait for a place in a window. They are served in order, since any other order fails some that need not fail.
  * The newest turn goes first only if calls keep arriving faster than they are answered, and one has already run out of time in order.
  * A burst or a pool of workers does not meet the first condition, and a short surge or stall does not meet the second.
- * The calls that are passed then are refused early. The calls of one turn always keep their order.
+ * Excess calls are then refused early. The calls of one turn always keep their order.
  * @see Maurer: Fail at Scale (ACM Queue, 2015), adaptive LIFO; docs/decisions/0056-bursts.md
  */
 export class WaitingCalls<R extends Queued<R>> {
@@ -54,6 +61,8 @@ export class WaitingCalls<R extends Queued<R>> {
   #turn: Turn<R> | undefined = undefined
   #periodStartMs = 0
   #arrivals = 0
+  /** The arrivals that were refused without waiting. */
+  #turnedAway = 0
   #answers = 0
   /** Answers in a millisecond. */
   #rate = 0
@@ -61,13 +70,20 @@ export class WaitingCalls<R extends Queued<R>> {
   /** The longest timeout that has run out in the queue during this lasting overload, or 0, and when it first did. */
   #missedTimeoutMs = 0
   #firstMissedMs = 0
+  /** `#missedTimeoutMs` of the last overload that ended because the answers kept up, and when it ended. */
+  #endedTimeoutMs = 0
+  #endedMs = Number.NEGATIVE_INFINITY
   /** Whether the last call that was chosen has passed a burst. */
   #hasPassed = false
   #emptiedMs = Number.NEGATIVE_INFINITY
 
-  /** Whether passed calls are refused early. */
+  /** Whether excess calls are refused early. */
   get isShedding(): boolean {
-    return this.#last !== undefined && this.isLateInOrder(this.#last) && this.#overloadedPeriods % periodsPerProbe !== 0
+    return this.#last !== undefined && this.isLateInOrder(this.#last) && !this.#isProbing
+  }
+
+  get #isProbing(): boolean {
+    return this.#missedTimeoutMs > 0 && this.#overloadedPeriods % periodsPerProbe === 0
   }
 
   /** The oldest call, if newer ones have passed it for so long that it is to be refused. */
@@ -78,6 +94,19 @@ export class WaitingCalls<R extends Queued<R>> {
     // The limit falls gradually, so that most of the queue is still served if a stall ends soon.
     const ageMsMax = Math.max(passedMsMax, oldest.timeoutMs - (madeMs(newest) - this.#firstMissedMs))
     return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > ageMsMax ? oldest : undefined
+  }
+
+  /**
+   * Decides whether a new call is refused without waiting, and counts it if so. An excess call would only be passed, and holding it
+   * until then costs the program more CPU than a call that is served.
+   */
+  turnAway(timeoutMs: number): boolean {
+    if (timeoutMs > this.#missedTimeoutMs || !this.isShedding) return false
+    const isExcess = this.#arrivals - this.#turnedAway > waitingPerAnswer * this.#answers
+    if (!isExcess || this.#turnedAway >= turnedAwayPerAnswer * this.#answers) return false
+    this.#arrivals += 1
+    this.#turnedAway += 1
+    return true
   }
 
   add(request: R, nowMs: number): void {
@@ -165,16 +194,24 @@ export class WaitingCalls<R extends Queued<R>> {
   #measure(nowMs: number): void {
     const elapsedMs = nowMs - this.#periodStartMs
     if (elapsedMs >= limits.admissionTargetMs) this.#rate = this.#answers / elapsedMs
+    // Workers that pause after a refusal return at the start of a probe, which does not show that the overload continues.
+    if (elapsedMs < periodMs / 2 && this.#isProbing) this.#arrivals = Math.min(this.#arrivals, this.#answers)
     if (elapsedMs < periodMs) return
     const isOverloaded = this.#arrivals > overloadFactor * this.#answers && this.#overloadedPeriods < overloadedPeriodsMax
     this.#beginPeriod(isOverloaded ? this.#overloadedPeriods + 1 : 0, nowMs)
   }
 
   #beginPeriod(overloadedPeriods: number, nowMs: number): void {
+    const wasRetested = this.#overloadedPeriods === overloadedPeriodsMax
     this.#overloadedPeriods = overloadedPeriods
-    if (overloadedPeriods === 0) this.#missedTimeoutMs = 0
+    if (overloadedPeriods === 0 && this.#missedTimeoutMs > 0) {
+      this.#endedTimeoutMs = wasRetested ? 0 : this.#missedTimeoutMs
+      this.#endedMs = this.#periodStartMs
+      this.#missedTimeoutMs = 0
+    } else if (overloadedPeriods === resumingPeriods && nowMs - this.#endedMs <= resumeMsMax)
+      this.#missedTimeoutMs = this.#endedTimeoutMs
     this.#periodStartMs = nowMs
-    this.#arrivals = this.#answers = 0
+    this.#arrivals = this.#turnedAway = this.#answers = 0
   }
 
   #link(request: R, ahead: R | undefined, behind: R | undefined, nowMs: number): void {

@@ -182,6 +182,42 @@ t.test('overload: it lasts → calls that were passed are refused long before th
   t.ok(Math.max(...refusedMs) < 800, `the last after ${Math.max(...refusedMs)} ms`)
 })
 
+t.test('overload: it lasts → many excess calls are refused without waiting, but only at the end of their turn', async t => {
+  const rig = busyRig(10)
+  const { cluster, core } = rig
+  const flood = paced(rig, 90, 7_500)
+  const refusedMs: number[] = []
+  let refusedInTurn = 0
+  for (let atMs = 4_505; atMs < 6_500; atMs += 10)
+    cluster.clock.after(atMs, () => {
+      const [startMs, turns] = [cluster.clock.now(), core.turns]
+      for (const call of puts(core, 60, 2_000))
+        call.catch(() => {
+          refusedMs.push(cluster.clock.now() - startMs)
+          if (core.turns === turns) refusedInTurn += 1
+        })
+    })
+  await flood
+  const atOnce = refusedMs.filter(ms => ms === 0).length
+  t.ok(atOnce > refusedMs.length / 3, `${atOnce} of ${refusedMs.length} refusals came at once`)
+  t.equal(refusedInTurn, 0)
+})
+
+t.test('overload: the hosts keep up for a second → new calls go first again without another full queue', async t => {
+  const rig = busyRig(10)
+  rig.dip(6_000, 1_000, 60)
+  const tookMs = (await paced(rig, 90, 10_000)).slice(820 * 90, 870 * 90).filter(ms => ms !== undefined)
+  const medianMs = tookMs.sort((one, other) => one - other)[tookMs.length >> 1]!
+  t.ok(medianMs < 400, `${medianMs} ms`)
+})
+
+t.test('overload: it ended long ago → a surge that can be served in order is served in full', async t => {
+  const rig = busyRig(10)
+  await paced(rig, 90, 4_000)
+  await rig.cluster.settle(pause(rig.cluster.clock, 5_000))
+  t.equal((await paced(rig, 45, 2_500)).filter(ms => ms === undefined).length, 0)
+})
+
 t.test('overload: calls wait behind others on their keys → they are refused with them, and new calls stay quick', async t => {
   const { store, cluster, replica, run } = storeRig()
   const queue: (() => void)[] = []
