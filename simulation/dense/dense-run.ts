@@ -292,7 +292,12 @@ class DenseRun implements DenseWorld {
     simulation.run(clock.now() + requestMs + replyMsMax)
     Object.assign(this.#periods, calmPeriods)
     Object.assign(this.#gossip, gossipDefaults)
-    for (const { atMs } of this.#restores) if (atMs > loadMs) simulation.run(fromMs + atMs + noticeMs)
+    for (const { host, atMs } of this.#restores.filter(({ atMs }) => atMs > loadMs)) {
+      simulation.run(fromMs + atMs)
+      // A host with an old disk is silent until it rejoins, and the others may take seconds to suspect it.
+      this.#rings.delete(host)
+      simulation.run(fromMs + atMs + noticeMs)
+    }
   }
 
   #hostsFor(client: string): readonly string[] {

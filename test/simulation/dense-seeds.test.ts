@@ -61,6 +61,10 @@ t.test('I34: a clear finds a delete that is not flushed, and the power fails →
   t.strictSame(runDenseSeed({ seed: 9_301_375, kind: 'mergeable' }).violations, [])
 })
 
+t.test('dense: one of six hosts gets an old disk after the load → the final reads wait until it has rejoined', async t => {
+  t.strictSame(runDenseSeed({ seed: 833, kind: 'plain-counts' }).violations, [])
+})
+
 t.test('dense: many touches of unknown outcome on a key with counts → the check of its history ends', async t => {
   t.strictSame(runDenseSeed({ seed: 4_101_490, kind: 'consistent-counts' }).violations, [])
 })
