@@ -149,6 +149,8 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   if (isVoted && shape === 'three' && patience.next() < 0.15) return { ...scenario, ...drawPatientRivals(patience) }
   if (kind === 'plain' && shape === 'three' && n === 3 && random.fork('renewals').next() < 0.2)
     return { ...scenario, ...missedRenewals, periods: { ...scenario.periods, haste: 1, eraserMs: 20, graceMs: 1 } }
+  if (kind === 'plain-counts' && shape === 'three' && n === 3 && random.fork('resets').next() < 0.2)
+    return { ...scenario, ...missedResets }
   const lateness = random.fork('late requests')
   return lateness.next() < 0.2 ? { ...scenario, ...drawLateRequests(lateness, scenario, names) } : scenario
 }
@@ -296,6 +298,21 @@ const missedRenewals: Partial<DenseScenario> = {
   rules: [{ ...missedWrites, kinds: ['replicate'], share: 0.4 }],
   keys: 6,
   keyMs: 100
+}
+
+/** Several owners count at once. Their reads and copies are late, so one may add to a number from before a reset. */
+const missedResets: Partial<DenseScenario> = {
+  rules: [
+    { kinds: ['record', 'same'], strikes: 'request', share: 0.6, lostShare: 0, heldMsMax: 30, awaits: undefined },
+    { kinds: ['replicate', 'replicate-list'], strikes: 'link', share: 0.4, lostShare: 0, heldMsMax: 100, awaits: undefined }
+  ],
+  busyShare: 0,
+  rivalShare: 1,
+  clients: 6,
+  pauseMs: 6,
+  keys: 1,
+  keyMs: 100,
+  requestMs: 150
 }
 
 /** One clock after the other runs ahead, and is corrected. */
