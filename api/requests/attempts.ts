@@ -138,8 +138,6 @@ export class Attempts {
   #isFlushDue = false
   /** The program's writes that leave with it. */
   readonly #unflushed: Request[] = []
-  /** The functions that reject the calls which were turned away in this turn. */
-  readonly #turnedAway: ((error: Error) => void)[] = []
   /** When the connection was last lost, along with the answers on their way. */
   #cutMs = Number.NEGATIVE_INFINITY
   /** When the latest outage began, also if requests wait for `resume`. */
@@ -198,13 +196,6 @@ export class Attempts {
     this.#enter(request, 'queued', request.deadlineMs)
     // The window has to learn when this turn ends.
     this.flushSoon()
-  }
-
-  /** Refuses a call that was turned away. It fails at the end of the turn, so that a loop of retries cannot block the thread. */
-  refuseSoon(): Promise<never> {
-    this.figures.refused += 1
-    this.flushSoon()
-    return new Promise((_, reject) => this.#turnedAway.push(reject))
   }
 
   /** The request's signal has aborted. If it is at a host, it is left to complete. */
@@ -424,10 +415,7 @@ export class Attempts {
     this.figures.refused += 1
     const { waiting } = request.window!
     const isOvertaken = waiting.isLateInOrder(request)
-    const nowMs = this.#clock.now()
-    // Reads and writes compete for the same hosts.
-    this.reads.waiting.missed(request, nowMs)
-    this.writes.waiting.missed(request, nowMs)
+    waiting.missed(request, this.#clock.now())
     if (this.#bus.connected) return this.#giveUp(request, isOvertaken ? errorOf(overtakenFault) : noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
@@ -699,8 +687,6 @@ export class Attempts {
     this.writes.waiting.endTurn()
     const isAdmitted = this.#admit(this.reads) && this.#admit(this.writes)
     this.#flushNow()
-    for (const reject of this.#turnedAway) reject(errorOf(overtakenFault))
-    this.#turnedAway.length = 0
     this.#isFlushDue = false
     if (isAdmitted) this.#admitSoon()
   }

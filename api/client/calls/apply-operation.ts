@@ -67,11 +67,18 @@ export async function applyOperation(
         return { value, stored: storedOf(written) }
       } catch (error) {
         const isIndeterminate = error instanceof StoreError && error.outcome === 'indeterminate'
+        if (attempt > 1 && error instanceof StoreError && !isIndeterminate) throw afterDoubt(error)
         if (!isIndeterminate || !hasId || attempt === attemptsMax) throw error
       }
     }
   }
   return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window, put.value.length)
+}
+
+/** The failure of a retry does not show that the attempt before it had no effect. */
+function afterDoubt({ fault }: StoreError): StoreError {
+  const detail = `${fault.detail}. An earlier attempt may have been stored, so use the same id if you retry`
+  return errorOf({ ...fault, detail, outcome: 'indeterminate' })
 }
 
 /** @param limit on key and operation together @throws {StoreError} */
