@@ -415,7 +415,10 @@ export class Attempts {
     this.figures.refused += 1
     const { waiting } = request.window!
     const isOvertaken = waiting.isLateInOrder(request)
-    waiting.missed(request, this.#clock.now())
+    const nowMs = this.#clock.now()
+    waiting.missed(request, nowMs)
+    // Reads and writes compete for the same hosts, so an overload of one window is evidence for the other.
+    if (waiting.isLateInOrder(request)) (request.isWrite ? this.reads : this.writes).waiting.missed(request, nowMs)
     if (this.#bus.connected) return this.#giveUp(request, isOvertaken ? errorOf(overtakenFault) : noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'

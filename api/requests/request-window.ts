@@ -60,8 +60,10 @@ export class RequestWindow<R extends Windowed<R>> {
     this.requests += 1
     this.bytes += request.bytes
     const hasPlace = this.waiting.size === 0 && this.#hasRoom
-    if (hasPlace) this.#hold(request)
-    else {
+    if (hasPlace) {
+      this.#hold(request)
+      this.waiting.countArrivals(1)
+    } else {
       request.place = 'awaited'
       this.waiting.add(request, nowMs)
     }

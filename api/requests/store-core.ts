@@ -30,6 +30,7 @@ import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
 import { type Answer, Request } from './request.ts'
 import type { Routes } from './routes.ts'
+import { TurnedAwayCalls } from './turned-away-calls.ts'
 
 /** Most subscriptions of `listen`. */
 const listenersMax = 1024
@@ -95,6 +96,7 @@ export class StoreCore implements Receiver {
   readonly #self: Address
   readonly #incarnation: number
   readonly #attempts: Attempts
+  readonly #turnedAway: TurnedAwayCalls
   readonly #listeners = new Map<number, (message: Message) => void>()
   #awaitingView: (() => void)[] = []
   #isClosed = false
@@ -112,6 +114,7 @@ export class StoreCore implements Receiver {
     // After a restart, a host's door has the same address. This number tells replies to the old door from new ones.
     this.#incarnation = 1 + Math.floor(options.random() * (incarnations - 1))
     this.#attempts = new Attempts(options)
+    this.#turnedAway = new TurnedAwayCalls(clock)
     if (options.view !== undefined) this.setView(options.view)
     bus.listen(this)
   }
@@ -390,7 +393,11 @@ export class StoreCore implements Receiver {
     if (this.view === undefined) {
       return Promise.reject(errorOf(fault('unavailable', 'the ring is not known yet: wait for ready()', { outcome: 'refused' })))
     }
-    if (window?.waiting.turnAway(timeoutMs) === true) return this.#attempts.refuseSoon()
+    // An abort finds out from the call's request whether anything was sent.
+    if (call === undefined && !this.#turnedAway.areFailing && window?.waiting.turnAway(timeoutMs) === true) {
+      this.#attempts.figures.refused += 1
+      return this.#turnedAway.add()
+    }
     const nowMs = this.clock.now()
     const request = new Request(correlation, message, positionOf(message.key), nowMs + timeoutMs, timeoutMs)
     request.isInSeries = isInSeries
@@ -407,11 +414,11 @@ export class StoreCore implements Receiver {
     return request.promise
   }
 
-  /** @see WaitingCalls.defer */
+  /** @see WaitingCalls.countArrivals */
   defer(isWrite: boolean, calls: number): void {
     const { reads, writes } = this.#attempts
     const { waiting } = isWrite ? writes : reads
-    waiting.defer(calls)
+    waiting.countArrivals(calls)
   }
 
   #obey(call: AbortableCall, request: Request): void {
@@ -430,7 +437,7 @@ export class StoreCore implements Receiver {
       const refusal =
         this.#refuseAtLimit(calls, this.requestsMax, 'requests') ??
         this.#refuseAtLimit(window.bytes, limits.clientCallBytesMax, 'bytes')
-      if (refusal !== undefined) window.waiting.defer(1)
+      if (refusal !== undefined) window.waiting.countArrivals(1)
       return refusal
     }
     // A program's locks, leases and feeds are counted apart from its calls, so that no burst keeps them from being renewed.

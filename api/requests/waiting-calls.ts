@@ -91,9 +91,12 @@ export class WaitingCalls<R extends Queued<R>> {
     const oldest = this.#first
     if (oldest?.turn === undefined || !this.isShedding) return undefined
     const newest = this.#last!.turn!.first
-    // The limit falls gradually, so that most of the queue is still served if a stall ends soon.
-    const ageMsMax = Math.max(passedMsMax, oldest.timeoutMs - (madeMs(newest) - this.#firstMissedMs))
-    return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > ageMsMax ? oldest : undefined
+    return this.#passes(newest, oldest) && madeMs(newest) - madeMs(oldest) > this.#ageMsMax(oldest.timeoutMs) ? oldest : undefined
+  }
+
+  /** How long a call may be passed. The limit falls gradually, so that most of the queue is still served if a stall ends soon. */
+  #ageMsMax(timeoutMs: number): number {
+    return Math.max(passedMsMax, timeoutMs - (madeMs(this.#last!) - this.#firstMissedMs))
   }
 
   /**
@@ -102,6 +105,7 @@ export class WaitingCalls<R extends Queued<R>> {
    */
   turnAway(timeoutMs: number): boolean {
     if (timeoutMs > this.#missedTimeoutMs || !this.isShedding) return false
+    if (timeoutMs >= patienceFactor * this.#last!.timeoutMs || this.#ageMsMax(timeoutMs) > passedMsMax) return false
     const isExcess = this.#arrivals - this.#turnedAway > waitingPerAnswer * this.#answers
     if (!isExcess || this.#turnedAway >= turnedAwayPerAnswer * this.#answers) return false
     this.#arrivals += 1
@@ -141,11 +145,11 @@ export class WaitingCalls<R extends Queued<R>> {
   }
 
   /**
-   * Counts calls that wait for their key as arrivals. Otherwise the lines of the keys would hide an overload, as they admit a call
-   * only for each one that ends. So would the limit of requests, whose refusals count too.
+   * Counts calls that do not enter the queue, and would otherwise hide an overload: those that wait for their key, those that are
+   * refused at the limit of requests, and those that get a place at once.
    * @param calls negative if they stop waiting, and are about to be added
    */
-  defer(calls: number): void {
+  countArrivals(calls: number): void {
     this.#arrivals += calls
   }
 
@@ -208,15 +212,17 @@ export class WaitingCalls<R extends Queued<R>> {
       this.#endedTimeoutMs = wasRetested ? 0 : this.#missedTimeoutMs
       this.#endedMs = this.#periodStartMs
       this.#missedTimeoutMs = 0
-    } else if (overloadedPeriods === resumingPeriods && nowMs - this.#endedMs <= resumeMsMax)
+    } else if (overloadedPeriods === resumingPeriods && nowMs - this.#endedMs <= resumeMsMax) {
       this.#missedTimeoutMs = this.#endedTimeoutMs
+      this.#firstMissedMs = nowMs
+    }
     this.#periodStartMs = nowMs
     this.#arrivals = this.#turnedAway = this.#answers = 0
   }
 
   #link(request: R, ahead: R | undefined, behind: R | undefined, nowMs: number): void {
     // In an overload the queue is short, so one batch of answers may empty it for a moment.
-    const isStillOverloaded = this.isLateInOrder(request) && nowMs - this.#emptiedMs < limits.admissionTargetMs
+    const isStillOverloaded = this.isLateInOrder(request) && nowMs - this.#emptiedMs < periodMs
     if (this.size++ === 0 && !isStillOverloaded) {
       this.#rate = 0
       this.#beginPeriod(0, nowMs)

@@ -182,25 +182,55 @@ t.test('overload: it lasts → calls that were passed are refused long before th
   t.ok(Math.max(...refusedMs) < 800, `the last after ${Math.max(...refusedMs)} ms`)
 })
 
-t.test('overload: it lasts → many excess calls are refused without waiting, but only at the end of their turn', async t => {
+t.test('overload: it lasts → many excess calls are refused without waiting', async t => {
   const rig = busyRig(10)
   const { cluster, core } = rig
   const flood = paced(rig, 90, 7_500)
   const refusedMs: number[] = []
-  let refusedInTurn = 0
   for (let atMs = 4_505; atMs < 6_500; atMs += 10)
     cluster.clock.after(atMs, () => {
-      const [startMs, turns] = [cluster.clock.now(), core.turns]
-      for (const call of puts(core, 60, 2_000))
-        call.catch(() => {
-          refusedMs.push(cluster.clock.now() - startMs)
-          if (core.turns === turns) refusedInTurn += 1
-        })
+      const startMs = cluster.clock.now()
+      for (const call of puts(core, 60, 2_000)) call.catch(() => refusedMs.push(cluster.clock.now() - startMs))
     })
   await flood
   const atOnce = refusedMs.filter(ms => ms === 0).length
   t.ok(atOnce > refusedMs.length / 3, `${atOnce} of ${refusedMs.length} refusals came at once`)
-  t.equal(refusedInTurn, 0)
+})
+
+t.test('overload: a loop makes its next call after a refusal → that call waits, so the loop keeps its work', async t => {
+  const rig = busyRig(10)
+  const { clock } = rig.cluster
+  const flood = paced(rig, 90, 8_000)
+  const loop = async (): Promise<number> => {
+    await pause(clock, 5_105)
+    let failuresAtOnce = 0
+    for (let at = 0; at < 20 && clock.now() === 5_105; at++)
+      await rig.core.put(putOf(keyAt(at)), noOptions, 2_000).catch(() => (failuresAtOnce += clock.now() === 5_105 ? 1 : 0))
+    return failuresAtOnce
+  }
+  const loops = Promise.all(times(100, loop))
+  await flood
+  t.equal(Math.max(...(await rig.cluster.settle(loops))), 1)
+})
+
+t.test('overload: it lasts → a call with a much longer timeout than the others is not turned away', async t => {
+  const rig = busyRig(10)
+  const { cluster, core } = rig
+  const calls: Promise<unknown>[] = []
+  for (let turn = 0; turn < 900; turn++) {
+    void tally(puts(core, 90, turn < 500 ? 2_000 : 500))
+    if (turn >= 700) calls.push(core.put(putOf(keyAt(turn)), noOptions, 2_000))
+    void calls.at(-1)?.catch(() => undefined)
+    await cluster.settle(pause(cluster.clock, 10))
+  }
+  const { ok = 0 } = await cluster.settle(tally(calls))
+  t.ok(ok > 150, `${ok} of 200`)
+})
+
+t.test('overload: it has just ended → surges that can be served in order are served in full', async t => {
+  const rig = busyRig(10)
+  await paced(rig, 90, 3_000)
+  for (let surge = 0; surge < 3; surge++) t.equal((await paced(rig, 60, 1_300)).filter(ms => ms === undefined).length, 0)
 })
 
 t.test('overload: the hosts keep up for a second → new calls go first again without another full queue', async t => {
@@ -429,6 +459,14 @@ t.test('burst: it is passed by later calls → the calls on one key keep their o
   t.strictSame([await run(Promise.all(reads)), hasEnded], [[0, 1], false])
   t.strictSame(await run(burst), { ok: 16_000 })
   t.equal(await run(bucket.get('w15999')), undefined)
+})
+
+t.test('apply: its outcome is unknown, and the retry is refused → the call ends as indeterminate', async t => {
+  const replies = [fault('timeout', 'late', { outcome: 'indeterminate' }), fault('storage_full', 'full', { outcome: 'refused' })]
+  let attempts = 0
+  const { store, errorOf } = storeRig({}, () => ({ ...full, fault: replies[Math.min(attempts++, 1)] }))
+  const { code, outcome } = await errorOf(store.bucket('b').apply('k', { increment: 1, id: 'one' }))
+  t.strictSame([code, outcome], ['storage_full', 'indeterminate'])
 })
 
 t.test('overload: hosts refuse everything → a program waits and slows down; a door gives up', async t => {
