@@ -23,7 +23,7 @@ export async function simulateRingChanges(terminal: Terminal, scope: string, fla
   const cases = [...faultCasesOf(scope, flags.placement)]
   if (cases.length === 0)
     throw new UsageError(
-      `--ring-changes has no case ${scope}: use small, all, a case's name, or one of ${Object.keys(changeKinds).join(', ')}`
+      `--ring-changes has no case ${scope}: use small, all, a case's name, or one or more of ${Object.keys(changeKinds).join(',')}`
     )
   if (flags.trace !== undefined) await writeTrace(cases, flags.trace)
   const failures: { readonly case: string; readonly invariant: string; readonly text: string }[] = []

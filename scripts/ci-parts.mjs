@@ -9,6 +9,13 @@ const seedsOfKind = 200
 const simulate = 'build/deploy/carillon.js simulate'
 const lateWrites = 'scripts/chaos.mjs --no-skips --scenario late-writes'
 
+/** Together, these take over an hour. */
+const ringChangeKinds = {
+  moves: 'join,group,refill,leave,weight,replace',
+  repairs: 'replace-dead,remove,heal-replace,heal-remove,heal-to-two,back-to-three',
+  overtakes: ['waiting', 'running', 'planned'].flatMap(join => [`overtake-${join}`, `overtake-${join}-mixed`]).join()
+}
+
 /** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
 const forHosts = { programs: ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4'], needsRoot: true }
 const forTests = { programs: allPrograms, needsRoot: true, needsAptLists: true }
@@ -95,8 +102,8 @@ const release = {
   'seeds-counts': freshSeeds('--with counts --workload consistent --acts none --minutes 0.25'),
   dense: { about: '3,000 fresh dense runs', commands: [`${simulate} --dense --seed ${firstSeed} --runs 3000`] },
   ...inShares('mutants', 3, someMutants),
-  'ring-changes-teams': ringChanges('teams'),
-  'ring-changes-spread': ringChanges('spread'),
+  ...ringChanges('teams'),
+  ...ringChanges('spread'),
   'bare-root': { about: 'like bare-machine, with all of npm test', ...forHosts, commands: ['scripts/bare-machine.mjs --all'] },
   'bare-user': { about: 'the same as a user without root', ...forHosts, commands: ['scripts/bare-machine.mjs --all --user'] },
   cost: {
@@ -138,10 +145,13 @@ function someMutants(share, shares) {
 }
 
 function ringChanges(placement) {
-  return {
-    about: `each fault at each step of each ring change, with the placement ${placement}`,
-    commands: [`${simulate} --ring-changes all --placement ${placement}`]
-  }
+  const partOf = (name, kinds) => ({
+    about: `each fault at each step of the ${name}, with the placement ${placement}`,
+    commands: [`${simulate} --ring-changes ${kinds} --placement ${placement}`]
+  })
+  return Object.fromEntries(
+    Object.entries(ringChangeKinds).map(([name, kinds]) => [`ring-changes-${placement}-${name}`, partOf(name, kinds)])
+  )
 }
 
 /** @param word `gate`, `release`, a part's name, or the first words of several, such as `seeds` */

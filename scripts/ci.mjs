@@ -17,7 +17,7 @@ const partSecondsMax = 3_600
 /** The exit status of `timeout` at its limit. */
 const timedOut = 124
 
-const rowsOf = group => partsNamed(group).map(({ name, about }) => `  ${name.padEnd(21)}${about}`)
+const rowsOf = group => partsNamed(group).map(({ name, about }) => `  ${name.padEnd(31)}${about}`)
 const usage = `.ci/run [--list] [gate | release | PART]…
 
 gate, the default, stops at the first stage that fails:

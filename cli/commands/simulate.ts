@@ -215,7 +215,7 @@ function addKindOptions(command: Command): Command {
     .addOption(denseOption())
     .option(
       '--ring-changes <SCOPE>',
-      'inject each fault at each step of a ring change instead; SCOPE is small, all, a kind of change, or a single case'
+      'inject each fault at each step of a ring change instead; SCOPE is small, all, a list of kinds, or a single case'
     )
 }
 

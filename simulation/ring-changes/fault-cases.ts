@@ -5,13 +5,16 @@ import type { Placement } from '../../model/ring/teams.ts'
 
 /**
  * Lists the cases of a scope, always in the same order.
- * @param scope `all`; `small`: only the leader is struck, as it ends the change or, without a split, at any of its steps; or the
- * beginning of the cases' names, up to a slash
+ * @param scope `all`; `small`: only the leader is struck, as it ends the change or, without a split, at any of its steps; kinds,
+ * separated by commas; or the beginning of the cases' names, up to a slash
  */
 export function* faultCasesOf(scope: string, placement?: Placement): Generator<FaultCase> {
-  for (const kind of Object.keys(changeKinds)) {
+  const kinds = Object.keys(changeKinds)
+  const named = scope === 'all' ? kinds : scope.split(',')
+  const namesKinds = named.every(name => kinds.includes(name))
+  for (const kind of kinds) {
     if (scope === 'small') yield* casesOf(kind, 'leader', placement)
-    else if (scope === 'all' || scope === kind) yield* casesOf(kind, 'distinct', placement)
+    else if (namesKinds && named.includes(kind)) yield* casesOf(kind, 'distinct', placement)
     else if (scope.split('/')[0] === kind)
       for (const each of casesOf(kind, 'every', placement)) if (`${nameOf(each)}/`.startsWith(`${scope}/`)) yield each
   }

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { changeKinds } from '../../simulation/ring-changes/change-kinds.ts'
 import { loadScript, read, root, runScript } from './checkout.ts'
 
 interface TestFile {
@@ -9,6 +10,7 @@ interface TestFile {
 interface Part {
   readonly name: string
   readonly tests?: (file: TestFile) => boolean
+  readonly commands?: readonly string[]
   readonly natsServer?: unknown
 }
 
@@ -29,6 +31,14 @@ t.test('gate: a test file → runs in exactly one stage or part, apart from repe
     .map(name => `test/${name}`)
   t.ok(sources.length > 700, `${sources.length} files`)
   t.strictSame(filesOf([...gate, ...release].filter(part => part.natsServer === undefined)).sort(), sources.sort())
+})
+
+t.test('release: a kind of ring change → runs in exactly one part for each placement', async t => {
+  for (const placement of ['teams', 'spread']) {
+    const commands = partsNamed(`ring-changes-${placement}`).flatMap(part => part.commands ?? [])
+    const kinds = commands.flatMap(command => /--ring-changes (\S+)/.exec(command)![1]!.split(','))
+    t.strictSame(kinds.sort(), Object.keys(changeKinds).sort(), placement)
+  }
 })
 
 t.test('gate: a part of tests → has files', async t => {
@@ -72,7 +82,7 @@ t.test('release: two parts fail → all run, and both are named', async t => {
 
 t.test('parts: the first words of a name → all such parts; an unknown name → refused with the list', async t => {
   const list = (...words: string[]) => runScript('ci.mjs', ['--list', ...words])
-  t.strictSame(JSON.parse((await list('ring-changes', 'lint')).stdout), ['lint', 'ring-changes-teams', 'ring-changes-spread'])
+  t.strictSame(JSON.parse((await list('mutants', 'lint')).stdout), ['lint', 'mutants-1', 'mutants-2', 'mutants-3'])
   t.strictSame(JSON.parse((await list()).stdout), namesOf(gate))
   const { status, stderr } = await list('lint', 'seed')
   t.equal(status, 1)

@@ -6,6 +6,14 @@ import { runFaultCase } from '../../../simulation/ring-changes/fault-run.ts'
 
 const small = [...faultCasesOf('small')]
 
+t.test('ring changes: a list of kinds → the cases of each; with an unknown kind → none', async t => {
+  const [first] = faultCasesOf('leave,join')
+  t.equal(first?.kind, 'join')
+  const [later] = faultCasesOf('weight,leave')
+  t.equal(later?.kind, 'leave')
+  t.same([...faultCasesOf('join,leaf')], [])
+})
+
 for (const kind of Object.keys(changeKinds))
   t.test(`I10, I16, I18, I38, I46: ${kind}, each split at its end and each blow to its leader → no violation`, async t => {
     const cases = small.filter(each => each.kind === kind)
