@@ -71,6 +71,8 @@ const hostsMax = 5
 /** Events that have shown faults, and so are drawn more often. */
 const favoured = ['replace-all', 'purge', 'purge', 'rush', 'rush', 'leave', 'leave', 'heal'] as const
 const snapshotsEverySeeds = 5
+/** Few clusters are large enough to heal, so those that are do it often. */
+const lateHealChance = 0.45
 const overflowChance = 0.2
 const overflowBacklog = 16_384
 
@@ -83,13 +85,20 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
   return withLongFault(drawShortFaults(seed), new SeededRandom(seed).fork('long-faults'))
 }
 
-/** Adds an event in which a host keeps running, but does not hear from the others for longer than any lease. */
+/** Adds an event in which a host does not hear from the others for longer than any lease. */
 function withLongFault(scenario: ConsumerScenario, dice: Random): ConsumerScenario {
   const { hosts, events } = scenario
   if (heals(scenario) && dice.next() < 0.5) return { ...scenario, events: events.with(events.indexOf('heal'), 'cut-off-heal') }
   if (heals(scenario) || hosts === 1) return scenario
   const at = events.at(-1) === 'snapshots' ? events.length - 1 : events.length
-  return { ...scenario, events: events.toSpliced(at, 0, pick(['freeze', 'cut-off', 'cut-off'] as const, dice)) }
+  const fault = pick(['freeze', 'cut-off', 'cut-off'] as const, dice)
+  const canHeal = scenario.n > 1 && events.reduce(hostsAfter, hosts) >= hostsNeeded.heal
+  const added = canHeal && dice.next() < lateHealChance ? pick(['heal', 'heal', 'cut-off-heal'] as const, dice) : fault
+  return { ...scenario, events: events.toSpliced(at, 0, added) }
+}
+
+function hostsAfter(hosts: number, event: EventKind): number {
+  return hosts + (event === 'join' ? 1 : event === 'leave' || event === 'heal' ? -1 : 0)
 }
 
 function drawShortFaults(seed: number): ConsumerScenario {
@@ -147,7 +156,7 @@ function drawEvents(firstHosts: number, excluded: readonly EventKind[], dice: Ra
   }
   while (events.length < eventsPerRun) {
     const kind = pick([...(Object.keys(hostsNeeded) as (keyof typeof hostsNeeded)[]), ...favoured].filter(fits), dice)
-    hosts += kind === 'join' ? 1 : kind === 'leave' || kind === 'heal' ? -1 : 0
+    hosts = hostsAfter(hosts, kind)
     events.push(kind)
   }
   return events

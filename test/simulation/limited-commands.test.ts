@@ -75,7 +75,7 @@ t.test('restore: the disks reach their mark → it stops, deletes work, and it g
   const rig = await started(5, { diskHighWater: 0.8 })
   for (const host of rig.hosts) rig.cluster.resize(host, host === 'h2' ? 120_000 : 1_000_000)
   rig.wait(20_000)
-  const why = /^the restore has stopped, because the high-water mark .* on the disk of h2 \(8\d % full\)\. Free space/
+  const why = /^the restore has stopped, because the high-water mark .* on the disk of h2 \(8\d % full\)\. Free up space/
   await rejectsWith(t, rig.restore(backup), { code: 'storage_full', message: why })
   const [first, ...rest] = await storedKeys(rig)
   t.ok(rest.length > 50 && rest.length < 120, `${rest.length} keys`)

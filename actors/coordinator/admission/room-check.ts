@@ -39,7 +39,7 @@ export function roomFault(
     const detail =
       `too few owners of the key have free space for new values: ${answered} of ${owners.length}, but the write needs ${needed}. These hosts are above the ` +
       `high-water mark of their disks (storage.highWater): ${named(full)}. ` +
-      (outageAdvice(state.ring!.view) ?? 'Free space there, delete keys, or add hosts')
+      (outageAdvice(state.ring!.view) ?? 'Free up space there, delete keys, or add hosts')
     return fault('storage_full', detail, { needed, answered, outcome: 'refused' })
   }
   const all = [...owners, ...ownersAbroad(state.ring!.view, route.partition, route.properties.n)]

@@ -26,7 +26,7 @@ t.test('high water: 3 hosts, two above their marks → 507 at each, before anyth
   for (const host of ['h1', 'h2', 'h3']) {
     const reply = client.put(host, other, 'x', undefined, { replicas: 1 })
     fits(t, reply, { kind: 'refused', fault: { code: 'storage_full', needed: 2, answered: 1, outcome: 'refused' } })
-    fits(t, reply, { fault: { detail: /: h[12] \(97 % full\), h[12] \(97 % full\)\. Free space/ } })
+    fits(t, reply, { fault: { detail: /: h[12] \(97 % full\), h[12] \(97 % full\)\. Free up space/ } })
     t.same(client.values(host, other, { level: 'all' }), [])
     t.same(client.values(host, key), ['before'])
   }
