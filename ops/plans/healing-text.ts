@@ -23,7 +23,10 @@ function longTimeText(seconds: number): string {
 
 export const cannotHeal = 'the cluster cannot heal itself'
 
-/** Why healing is blocked. Hosts send the line of their log, whose advice the remedy for the dead host gives in full. */
+/**
+ * Why healing is blocked. Hosts send their whole log line, whose opening words differ between releases. Its advice is left out,
+ * because the remedy for the dead host gives it in full.
+ */
 export function obstacleOf({ detail }: HealingShown): string {
-  return /does not heal: (.*)\. Start it, /.exec(detail)?.[1] ?? detail
+  return /^\S+ is down, and [^:]*: (.*)\. Start it, /.exec(detail)?.[1] ?? detail
 }

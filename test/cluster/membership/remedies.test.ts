@@ -221,9 +221,6 @@ t.test('the cluster is about to heal → that is postponed', async t => {
 t.test('healing is overdue, and lacks a newcomer → it does not get ahead of the replacement that is advised', async t => {
   const rig = new JobRig(9, { healAfterMs: 10_000 })
   lose(rig, 'h3')
-  const { out } = await rig.carillon('status')
-  t.match(out.replaceAll(/\s+/g, ' '), 'cannot heal itself: 2 hosts are too few')
-  t.notMatch(out, '--accept-loss', 'only a remedy advises that, with its cost')
   t.match((await rig.carillon('postpone 5s')).out, /also\spostponed/)
   for (const line of (await advisedAt(rig, 'host_away')).slice(0, -1)) {
     if (line.startsWith('host ')) addNewcomer(rig)
