@@ -74,6 +74,7 @@ export class RequestWindow<R extends Windowed<R>> {
     this.release(request)
     this.requests -= 1
     this.bytes -= request.bytes
+    if (this.requests === 0) this.waiting.becameIdle()
     assert(this.#held <= this.requests, 'only requests that have not ended hold places')
   }
 

@@ -159,6 +159,11 @@ export class WaitingCalls<R extends Queued<R>> {
     this.#measure(nowMs)
   }
 
+  /** All calls of the window have ended, so an overload is over, and the next surge is not taken for its return. */
+  becameIdle(): void {
+    this.#missedTimeoutMs = this.#endedTimeoutMs = 0
+  }
+
   /** Whether a lasting overload has already made a call with such a timeout late. */
   isLateInOrder({ timeoutMs }: R): boolean {
     return timeoutMs <= this.#missedTimeoutMs

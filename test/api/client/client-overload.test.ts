@@ -130,6 +130,19 @@ t.test('overload: it has just ended → surges that can be served in order are s
   for (let surge = 0; surge < 3; surge++) t.equal((await paced(rig, 60, 1_300)).filter(ms => ms === undefined).length, 0)
 })
 
+for (const [idleMs, perTurn, forMs] of [
+  [0, 90, 600],
+  [0, 60, 1_000],
+  [500, 45, 2_500],
+  [1_500, 36, 7_000]
+] as const)
+  t.test(`overload: its calls ended ${idleMs} ms ago → a surge of ${forMs} ms is served in full`, async t => {
+    const rig = busyRig(10)
+    await paced(rig, 90, 4_000)
+    await rig.cluster.settle(pause(rig.cluster.clock, idleMs))
+    t.equal((await paced(rig, perTurn, forMs)).filter(ms => ms === undefined).length, 0)
+  })
+
 t.test('overload: the hosts keep up for a second → new calls go first again without another full queue', async t => {
   const rig = busyRig(10)
   rig.dip(6_000, 1_000, 60)
