@@ -63,10 +63,13 @@ function publishedRows(heading: string): string[][] {
     )
 }
 
-t.test('capacity: the CPU of a get and a put → one to four times that of the first row of docs/performance.md', async t => {
+t.test('capacity: the CPU of a put and a get → exceeds that of docs/performance.md by what docs/capacity.md says', async t => {
   const [head = [], first = []] = publishedRows('Figures')
   const [getUs, putUs] = first[head.findIndex(name => name.includes('CPU'))]!.split(' / ').map(Number)
-  for (const times of [known.getUs.value / getUs!, known.putUs.value / putUs!]) t.ok(times >= 1 && times <= 4, `${times} times`)
+  const times = [known.getUs.value / getUs!, known.putUs.value / putUs!]
+  const [least, most] = [Math.min(...times), Math.max(...times)]
+  t.ok(least >= 1, `${least} times`)
+  t.match(readFileSync('docs/capacity.md', 'utf8'), `takes ${Math.round(least)} to ${Math.round(most)} times as much CPU time`)
 })
 
 t.test('capacity: every constant names its source', async t => {
