@@ -20,6 +20,13 @@ export function helpLayout(helpWidth: number): HelpConfiguration {
   }
 }
 
+/** Adds the subcommand that runs if none is named. The parent's help points to it, since it does not show that one's options. */
+export function addDefaultSubcommand(parent: Command, name: string): Command {
+  const path = `carillon ${parent.name()}`
+  parent.addHelpText('after', `\nThe default subcommand is ${name}.\nFor its options, run ${path} ${name} --help.`)
+  return parent.command(name, { isDefault: true })
+}
+
 function asSentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`
 }

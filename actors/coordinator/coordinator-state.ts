@@ -258,7 +258,7 @@ export function quorumFault(
       : '') +
     (away.length === 0 ? '' : `; unreachable: ${away.join(', ')}`) +
     '. Use a lower quorum, or try again when the hosts are back' +
-    (down === undefined ? '' : `. If ${down} is gone for good, run carillon remove ${down}`)
+    (down === undefined ? '' : `. If ${down} is gone for good, run carillon doctor to see how to replace or remove it`)
   return fault('quorum_unavailable', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })
 }
 

@@ -11,6 +11,7 @@ import { pause } from '../../runtime/time/clock.ts'
 import type { WatchedMessage, WatchShown } from '../../runtime/inspection/message-watch.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
+import { addDefaultSubcommand } from '../help-layout.ts'
 import { interruptible } from '../interruption.ts'
 import { withCluster, type AdminFlags, addAdminOptions, wholeOption } from '../options.ts'
 import { type Colour, painted, type Terminal } from '../terminal.ts'
@@ -188,8 +189,7 @@ export const notes = {
 /** `actors` means `actors list`. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Show a host’s supervision tree, or inspect and control a single actor. The default subcommand is list.')
-  const list = command
-    .command('list', { isDefault: true })
+  const list = addDefaultSubcommand(command, 'list')
     .summary('show a host’s supervision tree')
     .description('Show the supervision tree of a host, with mailbox sizes, restart counts and recent crashes.')
     .option('--host <NAME>', 'the host to ask (default: the first host that responds)')
@@ -217,7 +217,7 @@ function branches(terminal: Terminal, parent: ActorDescription, indent: string, 
     const isLast = at === shown.length - 1
     const below = `${indent}${isLast ? '   ' : '│  '}`
     const place = { indent: `${indent}${isLast ? '└─ ' : '├─ '}`, below, thread: threadOf(parent), lead: '' }
-    lines.push(...linesOf(terminal, child, place, alike === 0 ? undefined : `and ${alike} more ${child.kind}`))
+    lines.push(...linesOf(terminal, child, place, alike === 0 ? undefined : `and ${alike} more of this kind`))
     lines.push(...branches(terminal, child, below, listsAll))
   }
   return lines

@@ -8,6 +8,7 @@ import { Interrupted } from '../../ops/backup/part-backup.ts'
 import type { Damage } from '../../ops/backup/part-check.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
+import { addDefaultSubcommand } from '../help-layout.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -112,8 +113,7 @@ export function addPaceOptions(command: Command): Command {
 }
 
 function defineCreate(command: Command, terminal: Terminal): void {
-  const create = command
-    .command('create', { isDefault: true })
+  const create = addDefaultSubcommand(command, 'create')
     .summary('back up the cluster')
     .description(
       'Back up the cluster. The backup contains every write that was acknowledged before it began, and possibly some later ones. It appears in the directory only when it is complete.'

@@ -37,7 +37,8 @@ async function screen(
   const rows = preference.map(({ host, state, reached, found, dots, siblings, tombstone, expired, digest, bytes }) => {
     const holding = expired ? 'expired' : found ? 'yes' : 'no'
     const version = dots.map(([vnode, counter]) => `${vnode}:${counter}`).join(' ')
-    return [host, state, reached ? holding : 'no answer', version, siblings, tombstone ? 'yes' : '', digest, bytes]
+    if (!reached) return [host, state, 'no answer', '', '-', '', '', '-']
+    return [host, state, holding, version, siblings, tombstone ? 'yes' : '', digest, bytes]
   })
   const verdict = agree
     ? painted(output, 'green', 'the replicas that answered agree')

@@ -6,6 +6,7 @@ import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup }
 import type { GroupShown, GroupsShown, KeyShown } from '../../ops/groups/groups.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { confirm } from '../confirmation.ts'
+import { addDefaultSubcommand } from '../help-layout.ts'
 import { addAdminOptions, type AdminFlags, bucketName, bucketOption, keyOfArgument, withCluster } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { shownKey } from '../text/pair-text.ts'
@@ -45,8 +46,7 @@ did not confirm is waiting to be retried. A second table lists the failing keys 
 includes each group's position.`
 
 export function define(command: Command, terminal: Terminal): void {
-  const listing = command
-    .command('list', { isDefault: true })
+  const listing = addDefaultSubcommand(command, 'list')
     .summary('list the consumer groups and their lag')
     .option('-b, --bucket <NAME>', 'list only the groups of this bucket', bucketName)
   addAdminOptions(listing, timeoutMsDefault).action((flags: ListFlags) => list(terminal, flags))

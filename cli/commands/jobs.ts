@@ -20,6 +20,7 @@ import {
 import { confirm } from '../confirmation.ts'
 import { askAdmin, describeCluster } from '../connection/cluster-shapes.ts'
 import { defineForward } from '../forward/forward-command.ts'
+import { addDefaultSubcommand } from '../help-layout.ts'
 import { interruptible } from '../interruption.ts'
 import { repairedText } from '../job-repairs.ts'
 import {
@@ -79,8 +80,7 @@ Nats-Service-Error, completes the job. Status 422 parks the job, and other failu
 SIGINT or SIGTERM, the command exits once its running jobs have finished.`
 
 export function define(command: Command, terminal: Terminal): void {
-  const listing = command
-    .command('list', { isDefault: true })
+  const listing = addDefaultSubcommand(command, 'list')
     .summary('count and list the jobs that are running, due, late, failing or parked')
     .option('-b, --bucket <NAME>', 'list only the jobs of this bucket', bucketName)
     .addOption(wholeOption('--limit <N>', 'maximum number of jobs to list in each state', 1, limits.jobsCountedMax).default(20))

@@ -4,7 +4,7 @@ import { askAdmin } from '../connection/cluster-shapes.ts'
 import { defineChange, type Flags } from '../host-change.ts'
 import { awaitPlan } from '../plan-wait.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
-import { briefPlan, changeText, orderPlan, planTimeoutMs, printBrief, printPlan } from '../text/plan-text.ts'
+import { abortedText, briefPlan, changeText, orderPlan, planTimeoutMs, printBrief, printPlan } from '../text/plan-text.ts'
 
 export const notes = `
 With one host and --now, --json prints {host, stands, waits_for}. The member stands is the host’s state: up, joining, leaving,
@@ -54,5 +54,5 @@ async function abortLeaves(terminal: Terminal, flags: Flags, cluster: Cluster, h
   const plan = await orderPlan(cluster, 'abort', {}, flags.timeout)
   for (const { host } of named.filter(change => !open.includes(change)))
     await terminal.errors.write(`warning: ${host} has already been taken out of the ring, so its departure cannot be cancelled\n`)
-  return printBrief(terminal, flags, cluster, plan)
+  return printBrief(terminal, flags, cluster, plan, abortedText)
 }

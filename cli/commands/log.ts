@@ -13,6 +13,7 @@ import { shaped } from '../../ops/reply-shape.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
+import { addDefaultSubcommand } from '../help-layout.ts'
 import { whileRead } from '../interruption.ts'
 import { wholeOption, withCluster, type AdminFlags, addAdminOptions, checkAges } from '../options.ts'
 import { type Colour, CommandFailure, painted, type Terminal, type TextSink, UsageError } from '../terminal.ts'
@@ -115,8 +116,7 @@ export const notes = {
 /** `log` means `log list`. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Show recent log lines, or change log levels. The default subcommand is list.')
-  const list = command
-    .command('list', { isDefault: true })
+  const list = addDefaultSubcommand(command, 'list')
     .summary('show the latest log lines of all hosts')
     .description('Show the latest log lines of all hosts, oldest first. Each host keeps a few thousand lines in memory.')
     .option('--host <NAME>', 'include only this host')

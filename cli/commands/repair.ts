@@ -46,7 +46,13 @@ export function define(command: Command, terminal: Terminal): void {
       let { figures } = work
       if (flags.wait !== true) {
         const { pieces, away } = figures
-        await print(terminal, flags, cluster, { begun: pieces, away }, `started ${counted(pieces, 'job')}${awayText(figures)}`)
+        await print(
+          terminal,
+          flags,
+          cluster,
+          { begun: pieces, away },
+          `started ${counted(pieces, 'repair task')}${awayText(figures)}`
+        )
         return
       }
       const across = start.other_datacenters && new DatacenterRepair()

@@ -63,7 +63,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .option('--dry-run', 'show what would happen to each record without writing anything')
     .option('--as-new', 'restore keys that were deleted since the backup as new writes, unless they have a value now')
-    .option('--keep-deleted', 'leave doubtful keys unchanged instead of failing')
+    .option('--keep-deleted', 'skip keys that may have been deleted, instead of failing')
     .option(
       '--mirror',
       'also undo later writes and property changes, and delete keys that are not in the backup; lists these changes and asks for confirmation first'

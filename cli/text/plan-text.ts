@@ -52,6 +52,8 @@ export function planTimeoutMs(timeoutMs: number): number {
   return Math.max(timeoutMs, planTimeoutMsMin)
 }
 
+export const abortedText = 'the plan was aborted'
+
 /** Defines a command that sends one order to the plan and prints the result. */
 export function definePlanOrder(
   command: Command,
@@ -61,7 +63,13 @@ export function definePlanOrder(
 ): void {
   addAdminOptions(command.description(description)).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster =>
-      printBrief(terminal, flags, cluster, await orderPlan(cluster, what, {}, flags.timeout))
+      printBrief(
+        terminal,
+        flags,
+        cluster,
+        await orderPlan(cluster, what, {}, flags.timeout),
+        what === 'abort' ? abortedText : undefined
+      )
     )
   )
 }
@@ -80,9 +88,10 @@ export async function printBrief(
   { output }: Terminal,
   { json }: AdminFlags,
   cluster: Cluster,
-  plan: PlanBrief | null
+  plan: PlanBrief | null,
+  withoutPlan = 'no plan'
 ): Promise<void> {
-  await output.write(json === true ? jsonLine(cluster, { plan }) : plan === null ? 'no plan\n' : `${headline(plan)}\n`)
+  await output.write(json === true ? jsonLine(cluster, { plan }) : `${plan === null ? withoutPlan : headline(plan)}\n`)
 }
 
 function headline({ state, keeper, by, changes, throttle }: PlanBrief): string {
@@ -114,7 +123,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
   ])
   const lack = lackOfRoomText(plan)
   const margin = plan.quorum_margin
-  const marginText = `${counted(margin, 'replica')} beyond a quorum at the worst moment`
+  const marginText = `${margin}, so ${marginMeaning(margin)}`
   const lines = [
     painted(output, 'bold', labelled(output, '', headline(plan))),
     '',
@@ -132,19 +141,19 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
       'takes     ',
       `about ${plan.seconds_expected} s, at ${bytesText(plan.bytes_per_second)}/s for each host (${plan.rate})${aheadText(plan)}`
     ),
-    margin < 0
-      ? painted(
-          output,
-          'red',
-          labelled(output, 'margin    ', `${marginText}: some keys cannot be read or written during the plan`)
-        )
-      : labelled(output, 'margin    ', marginText),
+    margin < 0 ? painted(output, 'red', labelled(output, 'margin    ', marginText)) : labelled(output, 'margin    ', marginText),
     ...(plan.warning === undefined ? [] : [painted(output, 'red', labelled(output, 'warning   ', plan.warning))]),
     ...(lack === undefined ? [] : [painted(output, 'red', labelled(output, 'no space  ', lack))]),
     ...plan.waits_for.map(text => labelled(output, 'waiting   ', text)),
     ...(plan.state === 'staged' ? ['', lack === undefined ? nextSteps.fitting : nextSteps.tooLarge] : [])
   ]
   await output.write(`${lines.join('\n')}\n`)
+}
+
+function marginMeaning(margin: number): string {
+  if (margin < 0) return 'some keys cannot be read or written during the plan'
+  if (margin === 0) return 'one more host failure during the plan could make some keys unavailable'
+  return `${counted(margin, 'more host')} can fail during the plan without making keys unavailable`
 }
 
 function aheadText({ steps_ahead: ahead = [] }: PlanShown): string {

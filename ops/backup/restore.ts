@@ -266,7 +266,7 @@ export async function closeRestore(
   const hosts = id === undefined ? hostsOfAll(view) : view.hosts
   if (id === undefined && wireOfAll(hosts) < wireOfCheckedChanges)
     throw badRequest(
-      'some hosts run a release that needs the backup in order to close a restore: specify the backup directory, or upgrade those hosts'
+      'some hosts run an older release, which needs the backup directory to finish a restore: specify the directory, or upgrade those hosts'
     )
   const unreached = new Set<string>()
   const close = async (partition: number, host: HostView): Promise<void> => {

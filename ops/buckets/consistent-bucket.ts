@@ -34,7 +34,7 @@ export function misfitOf(
   { replicas }: RingView
 ): Fault | undefined {
   if (before.type === 'consistent' && (cleared.includes('type') || (properties.type ?? 'consistent') !== 'consistent'))
-    return fault('bad_request', 'a consistent bucket stays consistent: use another bucket, or drop this one')
+    return fault('bad_request', 'the type of a consistent bucket cannot be changed: use another bucket, or drop this one')
   const { n = replicas, resolver = 'siblings', durability = 'flushed' } = properties
   const votes = quorumOf(replicas)
   if (n !== replicas) return misfit('n', n, `${replicas}, the same as for the whole cluster`)
@@ -50,10 +50,7 @@ export function misfitOf(
 }
 
 function misfit(name: string, value: unknown, allowed: string): Fault {
-  return fault(
-    'bad_request',
-    `the bucket is consistent, and its property ${name} is ${JSON.stringify(value)}: expected ${allowed}`
-  )
+  return fault('bad_request', `a consistent bucket cannot have ${name} set to ${JSON.stringify(value)}: expected ${allowed}`)
 }
 
 /**

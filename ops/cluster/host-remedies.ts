@@ -56,7 +56,7 @@ function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
 export function costOfRemoval(cluster: Hosts, host: HostOutline): string | undefined {
   if (mayLoseWrites(cluster, host))
     return 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
-  return mayRemove(cluster, host) ? undefined : 'leaves fewer hosts than a bucket has replicas'
+  return mayRemove(cluster, host) ? undefined : 'leaves too few hosts to store every copy of each key'
 }
 
 /**

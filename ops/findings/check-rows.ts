@@ -273,7 +273,7 @@ export const checkRows = {
     severity: ({ oldestMs }) => (oldestMs > behindMsMax ? 'problem' : 'warning'),
     mayRefuse: false,
     cause: 'no worker handles them, or there are too few workers',
-    remedy: ({ bucket }) => [way('start or add workers that handle them. To see their names', `carillon jobs --bucket ${bucket}`)]
+    remedy: ({ bucket }) => [way('start or add workers that handle them. To list the jobs', `carillon jobs --bucket ${bucket}`)]
   }),
   jobs_unmeasured: checkRow<{ bucket: string }>({
     severity: 'warning',

@@ -217,7 +217,7 @@ function setUpText(
   page = isSecured(cluster) ? 'growing.md#prepare-a-secured-host' : 'growing.md#add-a-host'
 ): string {
   return isSecured(cluster)
-    ? `. Prepare its folder in DIR, the directory of the cluster’s set-up. Then start it from that folder on a new machine (see docs/${page})`
+    ? `. Prepare its folder in DIR, the directory in which the other hosts were prepared. Then start it from that folder on a new machine (see docs/${page})`
     : `. Start it on a new machine, with the settings of the other hosts (see docs/${page})`
 }
 
@@ -256,5 +256,5 @@ function freeName(
 
 /** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
 export function planCaveat({ plan }: ClusterOutline): string {
-  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
+  return plan ? ' (but first abort the changes that carillon plan shows, unless they can complete)' : ''
 }

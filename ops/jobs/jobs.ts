@@ -132,7 +132,7 @@ export class JobAdmin {
       if (state === 'running') throw badRequest(`the job ${job.name} is running: wait until that attempt has ended`)
       if (state === 'waiting' && job.attempt === 0)
         throw badRequest(
-          `the job ${job.name} is not due yet, and has not failed since it was scheduled: wait for it, or cancel it`
+          `the job ${job.name} cannot be retried, because it has not failed and is not due yet: wait for it, or cancel it`
         )
       return retried(record, job, now)
     })

@@ -71,9 +71,7 @@ export function segmentsIn(directory: string): SegmentName[] {
 export function checkGeneration(directory: string, generation: number | undefined): void {
   const last = existsSync(logDirectory(directory)) ? segmentsIn(directory).at(-1) : undefined
   if (last !== undefined && generation !== undefined && last.generation > generation)
-    throw new Error(
-      mixedFiles(directory, `${segmentFile(last)} was written after a later start of the host than the identity file records`)
-    )
+    throw new Error(mixedFiles(directory, `${segmentFile(last)} is newer than the identity file`))
 }
 
 /**

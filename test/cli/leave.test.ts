@@ -61,7 +61,7 @@ t.test('leave: another operator has staged a change → it counts, and is neithe
   t.same(await staged(), ['h6'])
   fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; managed by h2/ })
   fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /other changes \(leave h6\)/ })
-  fits(t, await leave('h4 h5 h6 --now --abort'), { status: 0, out: 'no plan\n' })
+  fits(t, await leave('h4 h5 h6 --now --abort'), { status: 0, out: 'the plan was aborted\n' })
 })
 
 t.test('leave: another operator stages at the same moment → nothing begins, and the error says what is staged', async t => {

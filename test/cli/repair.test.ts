@@ -48,7 +48,7 @@ t.test(
     })
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'repair'), 0)
-    t.equal(terminal.out, 'started 1 job; no answer from d\n')
+    t.equal(terminal.out, 'started 1 repair task; no answer from d\n')
     const json = new TestTerminal(cluster)
     t.equal(await run(json, 'repair', '--json'), 0)
     t.same(JSON.parse(json.out), { begun: 1, away: ['d'] })

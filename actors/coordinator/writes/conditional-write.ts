@@ -252,7 +252,7 @@ export function unmetCondition(request: PutRequest | DeleteRequest, exists: bool
   const present = exists ? hexOf(digestOf(record)) : undefined
   const figures = { outcome: 'refused', ...(present === undefined ? {} : { etag: `"${present}"` }) } as const
   if (request.kind === 'put' && request.mode === 'create' && exists)
-    return fault('key_exists', 'the key already exists: use PUT with its context to replace it', figures)
+    return fault('key_exists', 'the key already exists: to replace it, read it and write with its context', figures)
   if (request.ifMatch === '' || (exists && (request.ifMatch === '*' || request.ifMatch === present))) return undefined
   const detail = exists ? `the key has changed, and its ETag is now "${present}": read it again` : 'the key does not exist'
   return fault('precondition_failed', detail, figures)

@@ -13,7 +13,9 @@ export type WriteCondition =
   /** Every version that the replica knows is covered by `seen`, which is what the quorum knew. */
   | { readonly kind: 'unchanged'; readonly seen: CausalContext }
 
-const keyExists = fault('key_exists', 'the key already exists: use PUT with its context to replace it', { outcome: 'refused' })
+const keyExists = fault('key_exists', 'the key already exists: to replace it, read it and write with its context', {
+  outcome: 'refused'
+})
 const hasChanged = fault('precondition_failed', 'the key has changed: read it again', { outcome: 'refused' })
 
 /** @returns why the write is refused; undefined if it may proceed */

@@ -104,7 +104,7 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
 
   await t.test('consistent bucket: properties and operations that do not fit → 400 with the reason', async t => {
     const wrong: [change: object, expected: RegExp][] = [
-      [{ type: 'plain' }, /stays consistent/],
+      [{ type: 'plain' }, /cannot be changed/],
       [{ n: 2 }, /property n is 2/],
       [{ w: 1 }, /property w is 1: expected at least 2/],
       [{ resolver: 'last-write-wins' }, /property resolver/]

@@ -102,7 +102,7 @@ t.test(
     )
     t.same(await incompleteKeys(first!.httpPort, 'plan', keys), [], 'each write is on three hosts')
     t.match((await run('leave', fourth!.name)).out, /leave host-4/)
-    t.match((await run('abort')).out, /no plan/)
+    t.match((await run('abort')).out, /the plan was aborted/)
     t.equal((await shown()).plan, null)
     t.match((await run('commit', '--wait')).err, /not done: leave host-4/)
     t.notOk(newcomer.err.includes('crashed'))
