@@ -188,7 +188,7 @@ export const notes = {
 
 /** `actors` means `actors list`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Show a host’s supervision tree, or inspect and control a single actor. The default subcommand is list.')
+  command.description('Show a host’s supervision tree, or inspect and control a single actor.')
   const list = addDefaultSubcommand(command, 'list')
     .summary('show a host’s supervision tree')
     .description('Show the supervision tree of a host, with mailbox sizes, restart counts and recent crashes.')

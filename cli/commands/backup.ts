@@ -60,9 +60,7 @@ Files that were not written by a backup are never deleted.
 
 /** `backup DIR` means `backup create DIR`. The other subcommands need only the directory. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description(
-    'Back up the cluster to a directory, or verify, list or prune the backups there. The default subcommand is create.'
-  )
+  command.description('Back up the cluster to a directory, or verify, list or prune the backups there.')
   defineCreate(command, terminal)
   const verify = command
     .command('verify')

@@ -115,7 +115,7 @@ export const notes = {
 
 /** `log` means `log list`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Show recent log lines, or change log levels. The default subcommand is list.')
+  command.description('Show recent log lines, or change log levels.')
   const list = addDefaultSubcommand(command, 'list')
     .summary('show the latest log lines of all hosts')
     .description('Show the latest log lines of all hosts, oldest first. Each host keeps a few thousand lines in memory.')

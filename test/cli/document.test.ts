@@ -71,6 +71,14 @@ t.test('--help: put and import → their own options come before those for the q
   t.strictSame(headings, ['Options', 'From Redis', 'From etcd', 'Quorum options', 'Connection options'])
 })
 
+t.test('--help: a command with a default subcommand → says once where its options are', async t => {
+  for (const [name, subcommand] of Object.entries({ backup: 'create', log: 'list', jobs: 'list' })) {
+    const help = await helpOf(name)
+    t.match(help, `run carillon ${name} ${subcommand} --help`)
+    t.equal(help.split('default subcommand').length, 2, name)
+  }
+})
+
 t.test('--help: a command or subcommand without a description → its summary, as a sentence', async t => {
   t.match(await helpOf('hosts'), '\n\nList the hosts.\n\n')
   t.match(await helpOf('groups', 'list'), '\n\nList the consumer groups and their lag.\n\n')
