@@ -105,9 +105,9 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
   await t.test('consistent bucket: properties and operations that do not fit → 400 with the reason', async t => {
     const wrong: [change: object, expected: RegExp][] = [
       [{ type: 'plain' }, /cannot be changed/],
-      [{ n: 2 }, /property n is 2/],
-      [{ w: 1 }, /property w is 1: expected at least 2/],
-      [{ resolver: 'last-write-wins' }, /property resolver/]
+      [{ n: 2 }, /cannot have n set to 2/],
+      [{ w: 1 }, /cannot have w set to 1: expected at least 2/],
+      [{ resolver: 'last-write-wins' }, /cannot have resolver set to/]
     ]
     for (const [change, detail] of wrong)
       fits(t, await http(0, 'PUT', '/api/v1/buckets/locks', change), { status: 400, json: { detail } })

@@ -35,7 +35,7 @@ t.test('a successor dies and is removed, and the old host returns → no later e
 t.test('two of three hosts are gone → their removal needs a confirmation; the last host serves, and others can join', async t => {
   const rig = new LostHostsRig(2, 3)
   rig.lose('h2', 'h3')
-  fits(t, rig.client.get('h1', keys[0]!), { fault: { detail: /run carillon remove h[23]$/ } })
+  fits(t, rig.client.get('h1', keys[0]!), { fault: { detail: /If h[23] is gone for good, run carillon doctor/ } })
   t.match(rig.remove('h1', 'h2'), /8 of 8 partitions have most of their replicas on h2, h3.*carillon remove h2 --accept-loss$/)
   t.equal(rig.remove('h1', 'h2', false, 'tell'), 'up')
   t.match(rig.remove('h1', 'h2', true), /^removing.*carillon remove h3 --accept-loss/)
