@@ -175,10 +175,12 @@ function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
     const filled = Math.min(n, ...(resize?.former.map(former => former.n) ?? []))
     return filled === n ? [] : [...owners.keys()].flatMap(partition => preferenceOf(owners, partition, n).slice(filled))
   })
+  const counts = [...new Set([view.replicas, ...Object.values(table).flatMap(({ properties }) => properties.n ?? [])])]
   return hosts.flatMap((host, index) => {
     const level = host.disk === undefined || !isReachable(host) ? 'roomy' : levelOf(host.disk)
     if (level === 'roomy') return []
-    const gains = future.some((list, partition) => list.includes(index) && owners[partition]?.includes(index) !== true)
+    const owns = (ring: RingView['owners'], partition: number, n: number) => preferenceOf(ring, partition, n).includes(index)
+    const gains = counts.some(n => future.some((_, partition) => owns(future, partition, n) && !owns(owners, partition, n)))
     if (level === 'exhausted' && gains && !hasCopied(host, arrivalOf(view.epoch, view.moving)))
       return reasonOf('move_lacks_room', host.name, { change: 'ring' })
     return furtherOwners.includes(index) ? reasonOf('move_lacks_room', host.name, { change: 'n' }) : []

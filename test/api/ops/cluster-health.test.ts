@@ -118,6 +118,31 @@ t.test('health: a disk has no room for a move → a reason only if its host has 
   t.same([withN(4, 3), withN(2, 3)], [['move_lacks_room c', 'move_lacks_room d'], []])
 })
 
+t.test('health: a full host gains data only of a bucket with a larger n → the move is reported as lacking room', async t => {
+  const disk = { bytes: 100, freeBytes: 0, keptBytes: 5, dataBytes: 100 }
+  const view = withHostChanges(ringOfHosts(['a', 'b', 'c', 'd', 'e']), { d: { disk } })
+  // The fourth owner of a partition is the first further owner of the next one.
+  const first = [
+    [0, 1, 2],
+    [0, 1, 4],
+    [0, 1, 3]
+  ]
+  const moving = {
+    ...view,
+    owners: first,
+    future: [
+      [0, 1, 2],
+      [0, 1, 2],
+      [0, 1, 3]
+    ]
+  }
+  const lacking = (n: number) =>
+    clusterHealthOf(moving, { table: { wide: { version: 1, writer: 'a', properties: { n } } } }).reasons.flatMap(
+      ({ code, host }) => (code === 'move_lacks_room' ? host : [])
+    )
+  t.same([lacking(3), lacking(4)], [[], ['d']])
+})
+
 t.test('health: a host that stops has fallen silent, and still counts as up → it is not taken for overloaded', async t => {
   const unready = new Map([['b', { missing: ['it does not report'], strain: 'late' as const }]])
   const { reasons } = clusterHealthOf(ringWith({ b: { isAside: true, isStopping: true } }), { unready })
