@@ -82,6 +82,9 @@ t.test(
       await until(`k${key} is written`, async () => (await put()).status < 300, patientMs)
     }
     const servesAll = async (address: string): Promise<void> => {
+      // A host without data gets the users from another host just after it has joined.
+      const knowsUser = async () => (await askTls(api(address, 'buckets/carts/keys/k0'), shop)).status !== 401
+      await until(`the host at ${address} knows the user`, knowsUser, 10_000)
       const values = []
       for (let key = 0; key < keys; key++) values.push((await askTls(api(address, `buckets/carts/keys/k${key}`), shop)).body)
       t.same(
