@@ -82,6 +82,9 @@ t.test(
       await until(`k${key} is written`, async () => (await put()).status < 300, patientMs)
     }
     const servesAll = async (address: string): Promise<void> => {
+      // After a restart, the others may list a host as up before it has reached them.
+      const isReady = async () => (await askTls(`https://${address}:${ports.http}/readyz`, admin)).status === 200
+      await until(`the host at ${address} is ready`, () => isReady().catch(() => false), patientMs)
       // A host without data gets the users from another host just after it has joined.
       const knowsUser = async () => (await askTls(api(address, 'buckets/carts/keys/k0'), shop)).status !== 401
       await until(`the host at ${address} knows the user`, knowsUser, 10_000)
