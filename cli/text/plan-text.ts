@@ -152,8 +152,8 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
 
 function marginMeaning(margin: number): string {
   if (margin < 0) return 'some keys cannot be read or written during the plan'
-  if (margin === 0) return 'one more host failure during the plan could make some keys unavailable'
-  return `${counted(margin, 'more host')} can fail during the plan without making keys unavailable`
+  if (margin === 0) return 'one more host failure during the plan could leave a partition without its quorum'
+  return `${counted(margin, 'more host')} can fail during the plan, and every partition still has its quorum`
 }
 
 function aheadText({ steps_ahead: ahead = [] }: PlanShown): string {
