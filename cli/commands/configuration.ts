@@ -11,7 +11,7 @@ export type HostFlags = Readonly<Partial<Record<SettingName | 'config', string>>
 export function addHostOptions(command: Command): Command {
   command.option('--config <FILE>', 'configuration file (default: carillon.yaml if it exists; or CARILLON_CONFIG)')
   for (const { flag, name, description, defaultText } of settings) {
-    const text = description.replaceAll('`', '')
+    const text = plainText(description)
     const option = command.createOption(`${flag} <VALUE>`, defaultText === '' ? text : `${text} (default: ${defaultText})`)
     option.attributeName = () => name
     // Only for the help and for shells: the configuration reports wrong values of all sources together.
@@ -20,6 +20,11 @@ export function addHostOptions(command: Command): Command {
     command.addOption(option)
   }
   return command
+}
+
+/** Descriptions are written in Markdown for the manual. In a terminal, a link becomes its title and its page. */
+function plainText(markdown: string): string {
+  return markdown.replaceAll('`', '').replaceAll(/\[([^\]]+)\]\(([\w-]+\.md)[^)]*\)/g, '"$1" in docs/$2')
 }
 
 /** The configuration of a host that is started in this process with these flags. @throws {ConfigurationError} */

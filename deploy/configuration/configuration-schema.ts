@@ -53,7 +53,7 @@ export const hostSettingsSchema = Type.Object(
       allowed: 'an IP address or a host name',
       onChange: applies(),
       description:
-        'Address on which the host listens, for every port except the monitoring port. Any address other than loopback requires TLS and credentials: see “Listen on a network address”.'
+        'Address on which the host listens, for every port except the monitoring port. Any address other than loopback requires TLS and credentials: see [Listen on a network address](configuration.md#listen-on-a-network-address).'
     }),
     advertise: Type.String({
       default: '',

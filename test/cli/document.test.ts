@@ -32,6 +32,12 @@ t.test('--help: an indented note → keeps its lines; a whole number → its bou
   t.match(help, 'maximum number of pairs in flight [1 to 1024] (default: 256)')
 })
 
+t.test('--help: a setting whose description has a link → names the page, without Markdown', async t => {
+  const help = (await helpOf('host')).replaceAll(/\s+/g, ' ')
+  t.match(help, 'See "Replace a host" in docs/recovery.md.')
+  t.notMatch(help, /`|\]\(/)
+})
+
 /** The long names of the options in a help text, under their headings and in the order shown. */
 function optionGroupsOf(help: string): Map<string, string[]> {
   const sections = [...help.matchAll(/^(\S.*):\n((?: {2}-.*\n(?: {3}.*\n)*)+)/gm)]
