@@ -581,6 +581,19 @@ t.test('carillon ring → names the placement, which is spread if a host of an e
   }
 })
 
+t.test('carillon explain: a replica that did not answer → its counts are shown as unknown, not as 0', async t => {
+  const empty = { role: 'primary', state: 'up', found: false, dots: [], siblings: 0, tombstone: false, digest: '', bytes: 0 }
+  const preference = [
+    { ...empty, host: 'a', reached: true },
+    { ...empty, host: 'b', reached: false }
+  ]
+  const explain = () => ({ partition: 1, preference, hints: [], agree: true, tombstone_waits: null })
+  const terminal = new TestTerminal(new TestCluster({ explain }))
+  await run(terminal, 'explain', 'cart')
+  t.match(terminal.out, /^a +up +no +0 +0 *$/m)
+  t.match(terminal.out, /^b +up +no answer +- +- *$/m)
+})
+
 t.test('carillon explain → says what the purge of a tombstone waits for, and nothing if there is no tombstone', async t => {
   for (const [waits, line] of [
     ['the ring is changing', 'the tombstone is not purged yet: the ring is changing'],

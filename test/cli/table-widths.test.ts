@@ -261,6 +261,21 @@ for (const [words, kept] of cases) {
   })
 }
 
+t.test('carillon plan: each kind of quorum margin → its meaning is complete after wrapping', async t => {
+  for (const [margin, meaning] of [
+    [-1, 'some keys cannot be read or written during the plan'],
+    [0, 'one more host failure during the plan could leave a partition without its quorum'],
+    [1, '1 more host can fail during the plan, and every partition still has its quorum']
+  ] as const) {
+    const terminal = new TestTerminal(
+      new TestCluster({ ...longNames, plan: () => ({ plan: { ...plan, quorum_margin: margin } }) })
+    )
+    await run(terminal, 'plan')
+    checkWidth(t, terminal.out)
+    t.ok(terminal.out.replace(/\s+/g, ' ').includes(`margin ${margin}, so ${meaning}`), meaning)
+  }
+})
+
 t.test('carillon backup list: a partial cut → at most 80 columns', async t => {
   const folder = t.testdir()
   const directory = new BackupDirectory(folder)
