@@ -37,5 +37,5 @@ export function knowsLoans({ version }: HostView): boolean {
 
 export const cannotStartFirst = fault(
   'unavailable',
-  'the host that manages this group runs an earlier release, which can start a new group only at the current position: complete the upgrade, or leave out the option start'
+  'the host that manages this group runs an earlier release, which can start a new group only at the current position: complete the upgrade, or leave out the "start" option'
 )

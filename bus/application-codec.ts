@@ -88,7 +88,7 @@ class Packer {
 
   /** Replaces a value that has no faithful copy in the way that msgpackr does, since programs may rely on that. */
   #sendable(value: unknown): unknown {
-    if (typeof value === 'symbol') throw new TypeError(`'${this.#kind}' holds a symbol: send a string instead`)
+    if (typeof value === 'symbol') throw new TypeError(`message '${this.#kind}' contains a symbol: send a string instead`)
     if (typeof value === 'function') return this.#changed('function', 'undefined')
     if (!hasMembers(value) || typeof value.toJSON !== 'function') return value
     if (value.constructor === Object || Array.isArray(value) || typeNameOf(value) === 'Date') return value

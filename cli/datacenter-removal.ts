@@ -23,7 +23,7 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
   if (flags.abort === true) {
     const shown = await askAdmin(cluster, 'handover-abort', { datacenter }, flags.timeout, 'stands')
     const state = (await isRunning(cluster, datacenter, flags)) ? 'and accepts writes' : 'but its hosts are down: start them'
-    return print(shown, `datacenter ${datacenter} stays, ${state}`)
+    return print(shown, `datacenter ${datacenter} stays in the cluster, ${state}`)
   }
   const request = { datacenter, ...(flags.acceptLoss === true && { accept_loss: true }) }
   const remove = (cursor?: string): Promise<DatacenterRemoved> =>

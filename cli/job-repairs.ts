@@ -47,7 +47,7 @@ export async function repairAfterImport(
   const repair = new JobRepair(new CutRequests(cluster), clock)
   const buckets = (await repair.buckets()).filter(({ bucket }) => imported.has(bucket))
   for (const name of imported) {
-    const remedy = 'import into an empty bucket after carillon bucket set NAME type=consistent jobs=on'
+    const remedy = 'run carillon bucket set NAME type=consistent jobs=on for an empty bucket, then import into that bucket'
     if (!buckets.some(({ bucket }) => bucket === name))
       say(`warning: ${name} is not set up for jobs, so none will run: ${remedy}`)
   }

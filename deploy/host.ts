@@ -111,7 +111,7 @@ export async function runHost(
 function foundingText({ join }: HostSettings): string {
   const [reason, step] =
     join.length === 0
-      ? ['it had no data and join is not set', 'set join']
+      ? ['it had no data and the "join" setting is not set', 'set "join"']
       : [`its data directory had the file ${foundingFile}`, 'start it again']
   return `this host has created a new cluster, because ${reason}. To add it to an existing cluster instead, stop it, empty its data directory, and ${step}`
 }

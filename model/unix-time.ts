@@ -54,7 +54,7 @@ export function unixTimeHint(value: unknown): string {
 }
 
 export const ttlIn = (bucket: string): string => `a ttl in the bucket ${bucket}`
-export const ttlPropertyOf = (bucket: string): string => `the property ttl of the bucket ${bucket}`
+export const ttlPropertyOf = (bucket: string): string => `the ttl property of the bucket ${bucket}`
 export const delayIn = (bucket: string): string => `the delay of a job in the bucket ${bucket}`
 
 /** Remembers the places that have had their warning. */

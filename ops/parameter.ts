@@ -67,7 +67,7 @@ export const parameter = Object.freeze({
     read(members, name, { door }) {
       if ((members[name] ?? undefined) === undefined) return usual
       if (door === 'nats') return flagOf(members, name)
-      return valid(oneOf(`the parameter ${name}`, String(members[name]), ['true', 'false'])) === 'true'
+      return valid(oneOf(`the ${name} parameter`, String(members[name]), ['true', 'false'])) === 'true'
     }
   }),
 

@@ -128,7 +128,7 @@ export class Asks {
           'overloaded',
           to,
           kind,
-          `this thread has reached its limit of ${limits.asksPerThreadMax} pending calls of ask`
+          `this thread has reached its limit of ${limits.asksPerThreadMax} pending ask() calls`
         )
       this.#incarnation ||= this.#host.nextIncarnation()
       const id = ++this.#lastId

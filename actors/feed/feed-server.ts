@@ -53,7 +53,8 @@ export class WatcherLimits {
   ): Fault | undefined {
     if (max.ofBucket > 0 && open.filter(({ prefix }) => prefix.startsWith(`${bucket}\0`)).length >= max.ofBucket) {
       this.#ofBuckets.refused('watchers', bucket, nowMs)
-      return excessFault({ kind: 'watchers', limit: max.ofBucket, retryAfterMs }, `bucket ${bucket}`, 'its property watchers')
+      const setting = 'bucket property "watchers"'
+      return excessFault({ kind: 'watchers', limit: max.ofBucket, retryAfterMs }, `bucket ${bucket}`, setting)
     }
     if (max.ofClient === 0 || client === undefined) return undefined
     if (open.filter(each => each.client === client).length < max.ofClient) return undefined

@@ -154,7 +154,7 @@ export class ListUpkeep {
     if (this.#overflown.has(list)) return
     this.#overflown.add(list)
     const text =
-      'a list of changes is full: consumers that are too far behind will have to resynchronize. To prevent this, raise the bucket property backlog'
+      'a list of changes is full: consumers that are too far behind will have to resynchronize. To prevent this, raise the "backlog" property of the bucket'
     context.log.info({ bucket: list.bucket, bytesMax }, text)
   }
 

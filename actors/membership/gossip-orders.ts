@@ -330,7 +330,7 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
   const late = unseen(members).map(each => waitFor(state, each, 'does not use the new ring yet'))
   return late.length > 0 || state.drain.hints === 0
     ? late
-    : [`${state.drain.hints} hints on ${member.name} are not delivered yet`]
+    : [`${member.name} has ${state.drain.hints} undelivered ${state.drain.hints === 1 ? 'hint' : 'hints'}`]
 }
 
 /** What keeps a host's change from making progress: another change, or hosts that are down. */

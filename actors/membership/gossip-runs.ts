@@ -260,7 +260,7 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
   if (port !== undefined && isAstray(state, context)) {
     end(state)
     return port.refused(
-      `its data belongs to one cluster (id ${ours}), but it is configured to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join and gateway.join. To join, start it with an empty data directory; carillon backup and carillon restore can copy the keys over`
+      `its data belongs to one cluster (id ${ours}), but it is configured to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without the "join" and "gateway.join" settings. To join, start it with an empty data directory; carillon backup and carillon restore can copy the keys over`
     )
   }
   if (isFirst(state, `foreign ${host}`))

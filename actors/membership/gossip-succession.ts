@@ -37,7 +37,7 @@ export function cancelIfCorrected(state: GossipState, context: GossipContext): v
   takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   context.log.warn(
     { member: subject.name, replaces },
-    'cancelled the replacement of a host, because the replaces setting no longer names it'
+    'cancelled the replacement of a host, because the "replaces" setting no longer names it'
   )
 }
 
@@ -135,5 +135,5 @@ function whileReplacing(state: GossipState, context: GossipContext): SuccessionN
 
 function explainNoEffect(state: GossipState, why: string, context: GossipContext): void {
   if (isFirst(state, 'replaces'))
-    context.log.info({ replaces: context.resources.replaces }, `the setting replaces has no effect, because ${why}`)
+    context.log.info({ replaces: context.resources.replaces }, `the "replaces" setting has no effect, because ${why}`)
 }

@@ -368,7 +368,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    * @throws {BadRequest} an option is not valid
    */
   async getMany(keys: readonly K[], options?: ReadOptions): Promise<KeyOutcome<T, K>[]> {
-    if (!Array.isArray(keys)) throw badRequest('the argument keys is not an array: use get for a single key')
+    if (!Array.isArray(keys)) throw badRequest('the "keys" argument is not an array: use get for a single key')
     readQuorum(options)
     const bucket = this.#forBatch()
     const outcomeOf = async (key: K): Promise<KeyOutcome<T, K>> => {
@@ -662,7 +662,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const given = contextOf(options?.context)
     const traceparent = traceparentOf(options)
     if (mode === 'create' && ifMatch !== '')
-      throw badRequest('the options create and ifMatch cannot be used together: pass only one')
+      throw badRequest('the "create" and "ifMatch" options cannot be used together: pass only one')
     const session = this.#session
     const { core } = this.#ports
     const put = { key, value: bytes, contentType, context: given, mode, ifMatch, ttlSeconds } as const

@@ -75,7 +75,7 @@ export function jobRoutes(app: FastifyInstance, door: KeyDoor, host: () => strin
     { schema },
     async ({ params: { bucket }, query, body = Buffer.alloc(0), leftMs = Number.POSITIVE_INFINITY }, reply) => {
       const { timeout = String(settings.requestTimeoutMs) } = query
-      const timeoutMs = Math.min(valid(wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax)), leftMs)
+      const timeoutMs = Math.min(valid(wholeNumber('the timeout parameter', timeout, 1, limits.requestTimeoutMsMax)), leftMs)
       const startedMs = core.now()
       const table = await tableFor(bucket, timeoutMs)
       const text = await serveJobRequest(bucket, body, { table, startedMs, timeoutMs, ...ports })

@@ -27,10 +27,10 @@ const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if
 /** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
 const spellings: ReadonlyMap<string, string> = new Map([
   ['key', 'put the key in the path'],
-  ['encoding', 'use the parameter encoding'],
-  ['bucket', 'use the parameter bucket'],
+  ['encoding', 'use the encoding parameter'],
+  ['bucket', 'use the bucket parameter'],
   ['accept', 'remove it, since replies always include all concurrent values'],
-  ['replace', 'use the parameter replace'],
+  ['replace', 'use the replace parameter'],
   ['etag', 'use If-Match'],
   ['if-none-match', 'use If-None-Match']
 ])
@@ -84,7 +84,7 @@ export function operationOf(
   for (const name in query) {
     const value = query[name]!
     if (typeof value !== 'string') return repeatedParameter(name, value)
-    const shownAs = `the parameter ${name}`
+    const shownAs = `the ${name} parameter`
     if (name === 'bucket') {
       if (bucket !== undefined && bucket !== value)
         return badParameter(shownAs, value, `the same bucket as in the path (${bucket}), or no such parameter`)
@@ -142,8 +142,8 @@ function replaceFault({ query, method }: HttpRequest): Fault | undefined {
   const { replace } = query as Query
   if (replace === undefined) return undefined
   if (method !== 'PUT')
-    return fault('bad_request', `the parameter replace has no effect on a ${method}: use PUT, or in a batch the op "set"`)
-  return replace === 'true' || replace === 'false' ? undefined : badParameter('the parameter replace', replace, 'true, false')
+    return fault('bad_request', `the replace parameter has no effect on a ${method}: use PUT, or the "set" op in a batch`)
+  return replace === 'true' || replace === 'false' ? undefined : badParameter('the replace parameter', replace, 'true, false')
 }
 
 const timing = {
@@ -173,7 +173,7 @@ function takeHeaders(request: HttpRequest, reader: OptionsReader): Fault | undef
     const value = headerOf(request, header)!
     const parameter = (request.query as Query)[name]
     if (parameter !== undefined && parameter !== value)
-      return fault('bad_request', `the header ${header} and the parameter ${name} differ: send only one`)
+      return fault('bad_request', `the ${header} header and the ${name} parameter differ: send only one`)
     const taken = nonOptionHeaders.includes(name) || reader.take(name, value, `the header ${header}`)
     if (taken === true) continue
     if (taken !== false) return taken

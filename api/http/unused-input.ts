@@ -43,7 +43,7 @@ export function unknownParameter(name: string, names: readonly string[]): Fault 
 }
 
 export function repeatedParameter(name: string, values: readonly string[]): Fault {
-  return fault('bad_request', `the parameter ${name.slice(0, 64)} is given ${values.length} times: give it once`)
+  return fault('bad_request', `the ${name.slice(0, 64)} parameter is given ${values.length} times: give it once`)
 }
 
 function headerFault({ headers, method }: FastifyRequest): Fault | undefined {

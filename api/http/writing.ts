@@ -61,7 +61,7 @@ export async function putValue(
 /** @throws {StoreError} */
 export async function touchKey(core: KeyStore, operation: OperationTerms, key: Key, hasBody: boolean): Promise<Written | Fault> {
   if (hasBody || operation.create || operation.unlessDigests !== undefined || operation.context !== undefined)
-    return fault('bad_request', 'a PATCH changes only the expiry: send the parameter ttl, and no body, context or If-None-Match')
+    return fault('bad_request', 'a PATCH changes only the expiry: send the ttl parameter, and no body, context or If-None-Match')
   const { ttlSeconds, options, traceparent } = operation
   const written = await writeOnCondition(operation, ({ ifMatch, timeoutMs }) =>
     core.put(touchOf(key, ttlSeconds, ifMatch), options, timeoutMs, traceparent)

@@ -92,7 +92,7 @@ export class JobOrders implements JobChanges<Record<string, unknown>> {
     if ('getTime' in time) throw badRequest('a Date was passed directly as the time of a job: pass it as { at: date }')
     const { delay = 0, at } = time
     if (time.delay !== undefined && at !== undefined)
-      throw badRequest('the options delay and at cannot be used together: pass only one')
+      throw badRequest('the "delay" and "at" options cannot be used together: pass only one')
     if (typeof delay !== 'number' || !(delay >= 0 && delay <= delaySecondsMax))
       throw bad('delay', delay, `a number of seconds from 0 to ${delaySecondsMax}${unixTimeHint(delay)}`)
     const copy: unknown = JSON.parse(jsonOf(`the data of the job ${name}`, data))

@@ -85,7 +85,7 @@ function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport |
     return malformedHandled
   if (keep !== undefined && !(renew && isWholeNumber(keep, 0, wholeReply)))
     return badRequest(
-      '"keep" is invalid or was sent without "renew":true: set it to the number of unhandled changes to keep, and send both'
+      '"keep" is invalid or was sent without "renew":true: set it to the number of unhandled changes to keep, and send it with "renew":true'
     )
   const keeps = renew ? (keep ?? wholeReply) : undefined
   if (keys === undefined) return { handled, hasFailed: failed, keeps }

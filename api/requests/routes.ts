@@ -309,7 +309,7 @@ export class Routes {
     if (contentType === mutationType && amountIn(value) !== undefined) return countsTooNew
     if (this.#wire >= wireOfSetsAndLocks) return undefined
     const ttl = isWholeTtl(ttlSeconds) ? undefined : 'a fractional ttl or ttl=keep'
-    const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? mode : ttl
+    const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? `the ${mode} operation` : ttl
     if (what === undefined) return undefined
     return fault('bad_request', `some hosts run a release that does not support ${what}: upgrade all hosts first`, {
       outcome: 'refused'

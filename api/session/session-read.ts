@@ -107,7 +107,7 @@ export class SessionRead {
 
   get failure(): Fault {
     const detail = this.#isOutOfReach
-      ? 'the session has seen more writes than its token can track, in another datacenter or on fallback hosts: start a new session'
+      ? 'the session has seen more writes in another datacenter or on fallback hosts than its token can track: start a new session'
       : this.#spansDatacenters
         ? 'the session was used in another datacenter, so this read needs a quorum in every datacenter: retry once all datacenters can be reached, or start a new session'
         : 'the replicas that answered are missing data that this session has already written or read: retry, or write with a higher w'

@@ -109,6 +109,6 @@ async function print(terminal: Terminal, found: Found, flags: Flags): Promise<vo
 
 async function noteSiblings(terminal: Terminal, { versions, context }: Found, flags: Flags, whose: string): Promise<void> {
   if (versions.length < 2) return
-  const note = `${whose}${versions.length} concurrent versions${flags.all === true ? '' : ', this is the newest; --all or --json shows them'}; to resolve them, put one value with --context ${context}`
+  const note = `${whose}${versions.length} concurrent versions${flags.all === true ? '' : ' (the newest is shown; --all or --json shows them all)'}; to resolve them, put one value with --context ${context}`
   await terminal.errors.write(`${painted(terminal.errors, 'yellow', 'siblings:')} ${note}\n`)
 }

@@ -294,7 +294,7 @@ function stepLines({ bucket, action, present, wanted }: BucketStep, isMirror: bo
 function userLines({ restored, known, taken, unneeded }: UsersRestored, would: string): string[] {
   const lines: string[] = []
   if (restored.length > 0) lines.push(`${counted(restored.length, 'user')} ${would}restored`)
-  if (known.length > 0) lines.push(`${counted(known.length, 'user')} already present or changed since`)
+  if (known.length > 0) lines.push(`${counted(known.length, 'user')} already present, or changed since the backup`)
   if (taken.length > 0)
     lines.push(`not restored, because these names belong or belonged to other users of this cluster: ${taken.join(', ')}`)
   if (unneeded.length > 0)

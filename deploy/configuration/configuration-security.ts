@@ -90,7 +90,9 @@ function beyondLoopback(checked: HostSettings, sources: Readonly<Partial<Record<
   const { bind, advertise, token, tokenFile, clusterSecret, clusterSecretFile, busServers } = checked
   const missing: string[] = []
   if (!hasTls(checked))
-    missing.push('TLS (`carillon certificates DIR --hosts HOST,…` creates certificates, then set tls.ca, tls.cert and tls.key)')
+    missing.push(
+      'TLS (create certificates with `carillon certificates DIR --hosts HOST,…`, then set tls.ca, tls.cert and tls.key)'
+    )
   if (token === '' && tokenFile === '') missing.push('a token (`carillon token > FILE`, then set tokenFile)')
   if (clusterSecret === '' && clusterSecretFile === '' && busServers.length === 0)
     missing.push('a cluster secret (`carillon token > FILE`, then set clusterSecretFile)')

@@ -79,7 +79,7 @@ export function relocationOf(directory: string, uid: number, dc: string): string
     .load()
     ?.members.find(member => member.uid === uid)?.dc
   if (before === undefined || before === dc) return undefined
-  return `dc is ${dc}, but its data belongs to the ring of datacenter ${before}. Set dc back to ${before}, or have the host leave the cluster and then join ${dc} with an empty directory`
+  return `dc is ${dc}, but this host's data belongs to the ring of datacenter ${before}. Set dc back to ${before}, or have the host leave the cluster and then join ${dc} with an empty directory`
 }
 
 /**

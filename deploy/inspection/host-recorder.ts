@@ -166,7 +166,7 @@ export class HostRecorder {
     if (refused.length > 0)
       return fault(
         'bad_request',
-        `${refused.join(', ')} cannot be recorded, because the recording could not be replayed: record only other actors`
+        `${refused.join(', ')} cannot be recorded, because such a recording would be impossible to replay: choose other actors`
       )
     const withActors = found.filter(({ recorded }) => recorded.length > 0)
     if (withActors.length > 0) return withActors

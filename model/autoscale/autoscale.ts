@@ -202,7 +202,8 @@ function pendingChoice(settings: AutoscaleSettings, before: AutoscaleMemory, see
   // A program may start only one host for each request. Once any has joined, the load decides again.
   if (wanted.from < count && count < wanted.hosts) return undefined
   if (atMs < wanted.untilMs) return { why: `waiting for ${wanted.hosts} hosts, but there are only ${count}`, memory: reset }
-  return { why: `${wanted.hosts} hosts did not start in time`, memory: { ...reset, wanted: undefined, restUntilMs } }
+  const why = `${wanted.hosts} hosts were requested in total, but the new ones did not start in time`
+  return { why, memory: { ...reset, wanted: undefined, restUntilMs } }
 }
 
 function unsettledOf({ hosts, isMoving, plan, ring }: Observation): string | undefined {
@@ -247,7 +248,7 @@ function settledChoice(
   const members = ringMembers(ring!.members)
   const reset = { ...before, growing: 0, shrinking: 0 }
   if (hosts.length < members.length)
-    return { why: `${members.length - hosts.length} hosts have not reported their load`, memory: reset }
+    return { why: `no load report from ${members.length - hosts.length} of ${members.length} hosts`, memory: reset }
   const least = Math.max(settings.hostsMin, needed)
   const most = Math.max(settings.hostsMax, least)
   const situation = { targets, shrinkBelow, shape: ring!.shape, layouts, members, hosts, waiting: waitingIn(ring!.members) }

@@ -21,7 +21,7 @@ export function misplacementText(found: Misplacement): Advice & { readonly detai
     case 'outside':
       return {
         detail: `${host} is not allowed to join: ${differenceOf(found)}`,
-        remedy: `${correction}. To create the datacenter ${value}, start its first host with gateway.join and without join. If ${value} is correct and the cluster’s first host was misconfigured, see docs/datacenters.md#a-wrong-or-missing-dc-setting`
+        remedy: `${correction}. To create the datacenter ${value}, start its first host with the "gateway.join" setting and without the "join" setting. If ${value} is correct and the cluster’s first host was misconfigured, see docs/datacenters.md#a-wrong-or-missing-dc-setting`
       }
     case 'waiting': {
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)

@@ -49,7 +49,8 @@ export type HealingVerdict =
 /** A host needs room for this many times its estimated gain, since partitions differ in size and keep growing. */
 const roomFactor = 1.5
 
-const ampleRoomText = 'healToTwo takes effect only when a disk is full, or has grown by more than its remaining free space'
+const ampleRoomText =
+  'healToTwo takes effect only when a disk is full, or when data growth during the outage exceeds the free space left on a disk'
 
 /** The setting that applies: the highest of the owners that run, or 0 if any of them has healing off. */
 export function healAfterMsOf(members: readonly Member[]): number {

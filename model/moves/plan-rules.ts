@@ -2,7 +2,7 @@ import { type Fault, fault } from '../fault.ts'
 import { limits } from '../limits.ts'
 import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { afterChange, namedIn, progressOf } from './plan.ts'
-import { addHostRemedy } from './readiness.ts'
+import { tooFewFault } from './readiness.ts'
 import { atTurn, beingRemoved } from './ring-change.ts'
 import { isWeight, type StagedChange, type WantedChange } from './staged-plan.ts'
 
@@ -43,10 +43,7 @@ export function whyNotPlanned(changes: readonly StagedChange[], { members, hosts
       isNew && newcomer !== undefined ? [...after.filter(({ uid }) => uid !== newcomer.uid), newcomer] : after
     )
     const left = ringMembers(after).length
-    if (change.kind === 'leave' && left < hostsNeeded) {
-      const detail = `without ${nameOf(change.uid)} only ${left} hosts would remain, but buckets need ${hostsNeeded} replicas: ${addHostRemedy}`
-      return bad(detail, { limit: hostsNeeded, size: left })
-    }
+    if (change.kind === 'leave' && left < hostsNeeded) return tooFewFault(nameOf(change.uid), left, hostsNeeded)
   }
   return undefined
 }
@@ -102,7 +99,7 @@ export function whyNotReplace(member: Member, replaced: number, members: readonl
   if (member.standing !== 'joining')
     return bad(`${name} is already a member: replace a host only with one that is waiting or joining`)
   if (members.some(other => other.name === name && other !== member && !isGone(other.state)))
-    return bad(`${name} is already replacing its own former identity`)
+    return bad(`${name} is already replacing an earlier host of the same name: choose another host`)
   if (member.dc !== old.dc || member.zone !== old.zone)
     return bad(
       `${name} is in zone ${member.zone} of ${member.dc}, but ${old.name} is in zone ${old.zone} of ${old.dc}: use a host in the same zone`

@@ -156,7 +156,13 @@ export const addHostRemedy = 'add another host first'
 /** At least as many hosts must remain as the highest n of any bucket. */
 export function tooFew(subject: Member, members: readonly Member[], needed: number): Fault | undefined {
   const left = remainingWithout(subject, members)
-  if (left >= needed) return undefined
-  const detail = `without ${subject.name} only ${left} hosts would remain, but buckets need ${needed} replicas: ${addHostRemedy}`
+  return left < needed ? tooFewFault(subject.name, left, needed) : undefined
+}
+
+/** @param left hosts that would remain without the host `name` */
+export function tooFewFault(name: string, left: number, needed: number): Fault {
+  const hosts = left === 1 ? '1 host' : `${left} hosts`
+  const replicas = needed === 1 ? '1 replica' : `${needed} replicas`
+  const detail = `without ${name} only ${hosts} would remain, but buckets need ${replicas}: ${addHostRemedy}`
   return fault('bad_request', detail, { limit: needed, size: left })
 }

@@ -86,7 +86,7 @@ export function judgeSuccession(facts: SuccessionFacts): SuccessionVerdict {
     const owners = members.filter(member => isOwner(member, members))
     const down = owners.filter(({ state }) => state === 'down')
     const hint = down.length === 0 ? 'no host is down' : `down: ${namesOf(down)}`
-    return refused(`this datacenter has no host of that name (${hint}). Correct the setting replaces, or ${joinAdvice(self)}`)
+    return refused(`this datacenter has no host of that name (${hint}). Correct the "replaces" setting, or ${joinAdvice(self)}`)
   }
   const heir = members.find(each => each.name !== name && placeOf(each) === placeOf(subject) && isOwner(each, members))
   // Two owners have the same place if a new host was given the name of one that had been replaced.
@@ -127,7 +127,7 @@ function whyNotYet(subject: Member, facts: SuccessionFacts): string | undefined 
   if (members.some(each => each.name === name && each !== subject && !isGone(each.state)))
     return `${name} went down again while it was restoring a lost disk. Run ${replaceCommand(facts)}`
   if (members.some(each => each.name === self.name && each !== self && !isGone(each.state)))
-    return `the former identity of ${self.name} has to be removed first`
+    return `an earlier host that is also named ${self.name} has to be removed first`
   const rival = changesOf(members).find(({ replaced, by }) => replaced === subject && by.state === 'down')?.by
   if (rival !== undefined)
     return `${rival.name} went down while it was replacing ${name}. Start that host, or run carillon remove ${rival.name}`
@@ -204,5 +204,6 @@ function joinAdvice({ name }: Member): string {
 }
 
 function choices(facts: SuccessionFacts): string {
-  return `If you do want to replace ${facts.succession.name}, run ${replaceCommand(facts)}. Otherwise correct the setting replaces, or ${joinAdvice(facts.self)}`
+  const otherwise = `correct the "replaces" setting, or ${joinAdvice(facts.self)}`
+  return `If you do want to replace ${facts.succession.name}, run ${replaceCommand(facts)}. Otherwise ${otherwise}`
 }

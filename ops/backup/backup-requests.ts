@@ -326,7 +326,7 @@ function pairsMaxOf({ pairs_max: pairsMax = pagePairsMax }: Members): number {
 }
 
 function knownOf(request: Members, after: Key = systemKeysEnd): readonly KnownRange[] {
-  const invalid = `"known" is not valid: expected at most ${pagePairsMax} of [key, root], ascending from "after"`
+  const invalid = `"known" is not valid: expected at most ${pagePairsMax} [key, root] pairs, ascending from "after"`
   const known = listOf(request, 'known').map((entry): KnownRange => {
     if (!Array.isArray(entry) || typeof entry[0] !== 'string' || typeof entry[1] !== 'string') throw badRequest(invalid)
     return [keyOfText(entry[0]), entry[1]]

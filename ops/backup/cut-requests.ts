@@ -129,7 +129,7 @@ export class CutRequests {
       throw errorOf(
         fault(
           'unavailable',
-          'a host runs a release that cannot read the writes that other datacenters have not delivered yet: upgrade it'
+          'a host runs a release that cannot back up writes still waiting to replicate from other datacenters: upgrade that host'
         )
       )
     const framed = reply.frame === undefined ? [] : decodeParcel(reply.frame)

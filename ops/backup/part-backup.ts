@@ -199,7 +199,7 @@ class PartPass {
       const page = await this.#size.timed(requests.page({ ...wanted, after, pairsMax, known }))
       // The roots agreed without the damaged record: compare again, and read the other owners as well.
       if (page.corrupt.length > 0 && from.length < readable.length)
-        throw errorOf(fault('unavailable', `${from.join(', ')} holds damaged records of partition ${partition}`))
+        throw errorOf(fault('unavailable', `partition ${partition} has damaged records on ${from.join(', ')}`))
       this.#noteGaps(page, notRead)
       this.#ranges?.adapt(known.length, page.same.length)
       this.#isAsked = key => !page.same.includes(rangeOf(known, key))
@@ -225,7 +225,7 @@ class PartPass {
     const areTooMany = notRead.size > this.#terms.begun.unread_max
     if (areTooMany && corrupt.length > 0 && !this.#terms.isPartial)
       throw new WorkFailure(
-        `${corrupt.join(', ')} hold damaged records of partition ${this.#partition}, which may be the only copies: run carillon repair --wait first, or omit them with --partial`
+        `partition ${this.#partition} has damaged records on ${corrupt.join(', ')}, and they may be the only copies: run carillon repair --wait first, or omit them with --partial`
       )
     for (const name of notRead) this.#unread.add(name)
     this.#isPartial ||= areTooMany || oversized.length > 0

@@ -106,7 +106,7 @@ async function pageOf(
   const from = trees === null ? readable : readable.slice(0, 1)
   const page = await requests.page({ ...place, epoch, from, hints: [], owing: [], bucket })
   if (page.corrupt.length === 0) return page
-  throw errorOf(fault('unavailable', `${page.corrupt.join(', ')} hold damaged records: run carillon repair --wait first`))
+  throw errorOf(fault('unavailable', `damaged records on ${page.corrupt.join(', ')}: run carillon repair --wait first`))
 }
 
 /** @throws {StoreError} unavailable if an acknowledged write may be at no owner that answers, so that it would outlive the mirror */
@@ -115,5 +115,6 @@ export function checkReadable({ hosts, silent, hints, unread_max }: CutBegun, un
   const names = [...new Set([...silent, ...unread, ...behind])]
   if (names.length <= unread_max) return
   const remedy = 'start or remove the hosts that are down, and run carillon repair --wait'
-  throw errorOf(fault('unavailable', `--mirror needs to see every write, but ${names.join(', ')} are down or behind: ${remedy}`))
+  const problem = `some hosts are down or behind (${names.join(', ')})`
+  throw errorOf(fault('unavailable', `--mirror needs to see every write, but ${problem}: ${remedy}`))
 }

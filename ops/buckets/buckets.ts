@@ -126,7 +126,7 @@ export class BucketAdmin {
     }
     if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
       throw badRequest(
-        'the property merge needs a bucket that keeps concurrent values: set resolver=siblings and type=plain, or omit merge'
+        'the "merge" property needs a bucket that keeps concurrent values: set resolver=siblings and type=plain, or omit merge'
       )
     if (properties.writes === 'replace' && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
       throw badRequest('some hosts run a release that does not support writes=replace: upgrade all hosts first')

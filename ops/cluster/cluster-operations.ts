@@ -20,7 +20,7 @@ const compaction = json('The compaction', {
 export const clusterOperations = {
   alive: httpOperation({
     summary:
-      'Whether the host is alive. With the parameter ready: whether it can serve requests, regardless of other hosts. Needs no credentials',
+      'Whether the host is alive. With the ready parameter: whether it can serve requests, regardless of other hosts. Needs no credentials',
     route: 'GET /healthz',
     tag: 'health',
     right: 'open',

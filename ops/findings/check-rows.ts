@@ -227,7 +227,7 @@ export const checkRows = {
     remedy: ({ user }) =>
       user === undefined
         ? [way('an admin can see which users are affected, and extend their access', 'carillon user list')]
-        : [way('if it is still needed, extend it', `carillon user change ${user} --expires 90d`)]
+        : [way('if the user still needs access, extend it', `carillon user change ${user} --expires 90d`)]
   }),
   http_saturated: checkRow({
     severity: 'warning',

@@ -37,7 +37,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
       ? []
       : [
           way(
-            `or let the cluster heal: ${healingText(healing, durationText)}. To wait longer for the host, during which its keys are missing a replica`,
+            `or let the cluster heal: ${healingText(healing, durationText)}. To wait longer for the host (its keys are missing a replica in the meantime)`,
             longerPause(healing)
           )
         ]),

@@ -122,7 +122,7 @@ export const keyOperations = {
         }),
         errors: [400],
         async handle(admin, { bucket, key, encoding = 'utf8' }) {
-          const bytes = valid(keyBytesOf(key, valid(oneOf('the parameter encoding', encoding, keyEncodings))))
+          const bytes = valid(keyBytesOf(key, valid(oneOf('the encoding parameter', encoding, keyEncodings))))
           return { bucket, key, ...(await admin.explain(bucket, bytes)) }
         }
       })

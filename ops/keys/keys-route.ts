@@ -41,19 +41,19 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
   const timeoutMs =
     timeout === undefined
       ? undefined
-      : wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax, 'milliseconds ')
+      : wholeNumber('the timeout parameter', timeout, 1, limits.requestTimeoutMsMax, 'milliseconds ')
   if (isFault(timeoutMs)) return timeoutMs
-  const limit = wholeNumber('the parameter limit', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
-  const strict = oneOf('the parameter strict', query['strict'] ?? 'false', ['true', 'false'])
-  const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
-  const previews = oneOf('the parameter previews', query['previews'] ?? 'false', ['true', 'false'])
-  const encoding = oneOf('the parameter encoding', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
-  const reverse = oneOf('the parameter reverse', query['reverse'] ?? 'false', ['true', 'false'])
-  const level = oneOf('the parameter consistency', query['consistency'] ?? 'one', listingLevels)
+  const limit = wholeNumber('the limit parameter', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
+  const strict = oneOf('the strict parameter', query['strict'] ?? 'false', ['true', 'false'])
+  const values = oneOf('the values parameter', query['values'] ?? 'false', ['true', 'false'])
+  const previews = oneOf('the previews parameter', query['previews'] ?? 'false', ['true', 'false'])
+  const encoding = oneOf('the encoding parameter', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
+  const reverse = oneOf('the reverse parameter', query['reverse'] ?? 'false', ['true', 'false'])
+  const level = oneOf('the consistency parameter', query['consistency'] ?? 'one', listingLevels)
   if (isFault(level)) return level
   for (const checked of [limit, reverse, strict, values, previews, encoding]) if (isFault(checked)) return checked
   if (values === 'true' && previews === 'true')
-    return fault('bad_request', 'the parameters values and previews are both true: choose one')
+    return fault('bad_request', 'the values and previews parameters are both true: choose one')
   const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
   for (const [name, text = ''] of [
     ['prefix', prefix],

@@ -181,7 +181,7 @@ t.test('directories that are foreign, copied or put back → the first two stop 
 
   const [, alone] = await Promise.all([start(a.port, a.words), start(b.port, b.words)])
   await stop(alone)
-  await refused(b.words, /host b stopped: its data belongs to one cluster .* start it without join/)
+  await refused(b.words, /host b stopped: its data belongs to one cluster .* start it without the "join"/)
   await refused((await hostWords(copy('a', 'twin'))).words, /cannot start: a host named a is already running at 127/)
 
   rmSync(join(folder, 'b'), { recursive: true })

@@ -46,7 +46,7 @@ t.test('connect: an invalid login or inbox prefix → refused by name', async t 
     [{ servers, authenticator: 'user.creds' }, /authenticator is not a function/],
     [{ connection: Promise.resolve() }, /pass the awaited result/],
     [{ connection: null }, /not a NATS connection/],
-    [{ connection: {}, servers }, /servers has no effect with connection/]
+    [{ connection: {}, servers }, /servers has no effect with "connection"/]
   ] as const)
     t.throws(() => clientSettings(options as unknown as ConnectOptions), message)
 })

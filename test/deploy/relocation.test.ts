@@ -20,7 +20,7 @@ t.test('restart with a different `dc` → refused with the datacenter of its dat
   } as const
   const host = await startHost({ ...options, dc: 'east' })
   await host.stop()
-  await t.rejects(startHost({ ...options, dc: 'west' }), /its data belongs to the ring of datacenter east/)
+  await t.rejects(startHost({ ...options, dc: 'west' }), /data belongs to the ring of datacenter east/)
   const again = await startHost({ ...options, dc: 'east' })
   await again.stop()
 })

@@ -139,7 +139,7 @@ const filling = willing(1_101, 500)
 t.test('healToTwo: a survivor has grown by more than its room, or has none → the host is removed when it is due', async t => {
   t.match(
     judged([absent, willing(1_100, 500), willing(1_100, 500)]),
-    /too few.*healToTwo takes effect only when a disk is full, or has grown/
+    /too few.*healToTwo takes effect only when a disk is full, or when data/
   )
   t.equal(judged([absent, willing(1_101, 9_000), filling]), 'h2: remove h1 in 60')
   t.equal(judged([absent, willing(500, 9_000), willing(500, 0)]), 'h2: remove h1 in 60')
@@ -149,7 +149,7 @@ t.test('healToTwo: a survivor has grown by more than its room, or has none → t
 })
 
 t.test('healToTwo: the size in the absent host’s row is outdated → only growth in this outage counts', async t => {
-  const waits = /healToTwo takes effect only when a disk is full, or has grown/
+  const waits = /healToTwo takes effect only when a disk is full, or when data/
   fits(t, judged([{ ...willing(0, 1_000), ...down }, willing(600, 500), willing(600, 500)]), waits)
   t.equal(judged([{ ...willing(9_000, 1_000), ...down }, filling, filling]), 'h2: remove h1 in 60')
   fits(t, judged([absent, filling, filling], { outage: undefined }), waits)

@@ -53,7 +53,7 @@ export class BucketLimits {
     const excess = this.#use.begin(bucket, allowance, about, nowMs)
     if (excess === undefined) return undefined
     this.#notes.refused(excess.kind, bucket, nowMs)
-    return excessFault(excess, `bucket ${bucket}`, `its property ${propertyOf[excess.kind]}`)
+    return excessFault(excess, `bucket ${bucket}`, `bucket property "${propertyOf[excess.kind]}"`)
   }
 
   /** Call when a request is answered: it stops counting as in flight, and the bytes of the reply are counted. */

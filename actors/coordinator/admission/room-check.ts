@@ -53,7 +53,7 @@ export function roomFault(
   }
   if (!room.declinesValues) return undefined
   // This host would have to store the value first. Doors and clients retry at another owner.
-  const detail = `the disk of ${context.host} is too full for new values. ${outageAdvice(state.ring!.view) ?? 'Use another host, or free space there'}`
+  const detail = `the disk of ${context.host} is too full for new values. ${outageAdvice(state.ring!.view) ?? 'Free up space on it, or use another host'}`
   return fault('storage_full', detail, { outcome: 'refused' })
 }
 

@@ -27,6 +27,6 @@ export function declinedCopy(partition: number, key: Key, { host, resources }: V
   // What a host gains by a change of the ring is left to its transfer.
   if (isOwnerFor(filledOwnersOf(served)) || !preferenceOf(view.owners, partition, served.n).includes(self)) return undefined
   if (!isOwnerFor(chosenProperties(entry, defaults).n)) return { kind: 'surplus' }
-  const detail = `${host} is above its high-water mark, and accepts no more replicas of the bucket ${bucket}: free some disk space, or lower its n again`
+  const detail = `${host} is above its high-water mark, and accepts no more replicas of the bucket ${bucket}: free some disk space, or lower the bucket's n again`
   return { kind: 'failed', fault: fault('storage_full', detail, { outcome: 'refused' }) }
 }

@@ -98,7 +98,7 @@ export async function carryOut<T>(
 /** @throws {BadRequest} the batch as a whole is not valid */
 export function checkBatch(operations: unknown, shared: BatchOptions | undefined): void {
   if (!Array.isArray(operations) || operations.some(each => typeof each !== 'object' || each === null))
-    throw badRequest('the argument operations is not an array of objects: pass one such as [{ op: "get", key: "alice" }]')
+    throw badRequest('the "operations" argument is not an array of objects: pass one such as [{ op: "get", key: "alice" }]')
   if (shared !== undefined) checkNames(shared, [...new Set([...optionNames.get, ...optionNames.apply])])
 }
 

@@ -48,7 +48,8 @@ function borrowedLogin(options: LoginOptions, connection: ApplicationConnection)
   const other = (['servers', 'token', 'user', 'password', 'authenticator', 'tls'] as const).find(
     name => options[name] !== undefined
   )
-  if (other !== undefined) throw badRequest(`${other} has no effect with connection, which is already logged in: remove it`)
+  if (other !== undefined)
+    throw badRequest(`${other} has no effect with "connection", which is already logged in: remove ${other}`)
   if ((['request', 'status', 'isClosed', 'getServer'] as const).some(name => typeof connection?.[name] !== 'function'))
     throw badRequest('connection is not a NATS connection: pass the awaited result of the NATS library’s connect()')
   if (connection.isClosed()) throw badRequest('connection is closed: pass an open one')

@@ -74,7 +74,7 @@ export async function otherCluster(connection: ServerConnection, wanted: string)
     const name = reply.json<{ readonly metadata?: { readonly cluster?: unknown } }>().metadata?.cluster
     if (typeof name !== 'string' || name === wanted || !isToken(name)) return undefined
     return {
-      text: `the cluster at ${connection.address} is named ${name}, not ${wanted}: set the option cluster to ${name}`,
+      text: `the cluster at ${connection.address} is named ${name}, not ${wanted}: set the "cluster" option to ${name}`,
       isCertain: connection.isThread || connection.serverCluster.startsWith(name)
     }
   } catch {

@@ -353,10 +353,10 @@ function checkOptions(options: ChangesOptions): void {
   checkNames(options, ['since', 'prefix', 'group', 'start', 'handlerTimeoutMs', 'onGap', 'onCurrent', 'signal'])
   signalOf(options)
   const { since = '', prefix = '', group, start, handlerTimeoutMs, onGap, onCurrent } = options
-  if (typeof since !== 'string') throw badRequest('the option since is not a string: pass the position of a change, or "first"')
+  if (typeof since !== 'string') throw badRequest('the "since" option is not a string: pass the position of a change, or "first"')
   if (since.length > positionCharactersMax)
     throw badRequest(
-      `the option since has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
+      `the "since" option has ${since.length} characters, over the limit of ${positionCharactersMax}: pass the position of a change`
     )
   if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
     throw badRequest(`prefix must be a string of at most ${limits.keyBytesMax} bytes`)
@@ -367,7 +367,7 @@ function checkOptions(options: ChangesOptions): void {
   if (start !== undefined && start !== 'now' && start !== sinceFirst) throw bad('start', start, '"now" or "first"')
   if (handlerTimeoutMs !== undefined) wholeNumber('handlerTimeoutMs', handlerTimeoutMs, 1, handlerTimeoutMsMax)
   if (group === undefined && start !== undefined)
-    throw badRequest('the option start applies only to a new group: add the option group, or use the option since')
+    throw badRequest('the "start" option applies only to a new group: set the "group" option, or use "since" instead')
   if (group === undefined && handlerTimeoutMs !== undefined)
-    throw badRequest('handlerTimeoutMs applies only to a group: add the option group, or leave it out')
+    throw badRequest('handlerTimeoutMs applies only to a group: set the "group" option, or remove handlerTimeoutMs')
 }

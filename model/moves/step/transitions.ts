@@ -171,7 +171,7 @@ function resumeLeave(draft: Draft, former: readonly Member[]): void {
   const keeper = members.find(each => !isGone(each.state) && ordersLeave(each))
   if (keeper === undefined && !former.some(each => leftUnplanned(each) || ordersLeave(each))) return
   begin(draft, { kind: 'leave' }, keeper?.plan?.id)
-  draft.log('info', 'this host is leaving the cluster, because its former identity had started to leave')
+  draft.log('info', 'this host is leaving the cluster, because an earlier host of the same name had started to leave')
 }
 
 /** The host owns nothing any more, and only hands over its hints. */

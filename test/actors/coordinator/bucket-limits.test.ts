@@ -17,7 +17,7 @@ t.test('bucket concurrency: 2 requests wait for replicas → the third is refuse
   rig.put()
   fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'rate_limited', limit: 2, retryAfterMs: 100, outcome: 'refused' } }])
   fits(t, rig.replies, [
-    { fault: { detail: /^bucket b is limited to 2 requests in flight at this host \(its property concurrency\)/ } }
+    { fault: { detail: /^bucket b is limited to 2 requests in flight at this host \(bucket property "concurrency"\)/ } }
   ])
   while (rig.vnodeRequests.length > 0) {
     const [request] = rig.vnodeRequests.splice(0, 1)

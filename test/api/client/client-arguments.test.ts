@@ -59,7 +59,7 @@ t.test(
     const circular: unknown[] = []
     circular.push(circular)
     fits(t, await errorOf(bucket.apply('k', { add: circular })), { code: 'bad_request', message: /cannot be serialized as JSON/ })
-    t.throws(() => bucket.changes({ since: 'A'.repeat(2_000_000) }), /since has 2000000 characters/)
+    t.throws(() => bucket.changes({ since: 'A'.repeat(2_000_000) }), /"since" option has 2000000 characters/)
     t.same(cluster.requests, [])
   }
 )

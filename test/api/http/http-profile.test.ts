@@ -11,7 +11,7 @@ t.test(
       ['POST', 'seconds=61', 400, /"61"/],
       ['POST', 'seconds=1.5', 400, /whole number/],
       ['POST', 'top=3', 400, /"top".*host, thread, seconds/],
-      ['POST', 'thread=main&thread=api', 400, /thread is given 2 times/],
+      ['POST', 'thread=main&thread=api', 400, /thread parameter is given 2 times/],
       ['POST', 'host=zz', 404, /a, b, c/],
       ['GET', 'top=0', 400, /top.*from 1 to 500/],
       ['GET', 'host=zz', 404, /a, b, c/]

@@ -73,7 +73,7 @@ t.test('a client starts', async t => {
   })
 
   await t.test('a wrong name of the cluster → the error has the right one', async t => {
-    const message = /^the cluster at \S+ is named depot, not yard: set the option cluster to depot$/
+    const message = /^the cluster at \S+ is named depot, not yard: set the "cluster" option to depot$/
     for (const start of [program, command])
       for (const port of [ports.natsPort, linksPort]) await rejectsWith(t, start(at(port), 'yard'), { message })
   })

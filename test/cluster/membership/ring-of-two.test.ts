@@ -75,7 +75,7 @@ t.test('healToTwo: 1 of 3 hosts is killed → the others take three times a disk
   // The client may try the dead host first.
   const deletes = () => Promise.all(names.slice(20).map(name => count(kept.delete(name))))
   await until('the keys are deleted', async () => (await deletes()).every(Boolean), stepMsMax)
-  t.match((await cluster()).healing?.detail, /healToTwo takes effect only when a disk is full, or has grown/)
+  t.match((await cluster()).healing?.detail, /healToTwo takes effect only when a disk is full, or when data/)
   const enough = counts.sessions + (3 * diskBytes) / sessionBytes
   while (counts.sessions < enough && counts.refused === 0) await round()
   t.equal(counts.refused, 0)
@@ -139,7 +139,7 @@ t.test('healToTwo: all hosts are killed with disks half full, and one stays off 
   t.ok(dataBytes > 0.95 * keys * sessionBytes, `the outage began with ${dataBytes} bytes`)
   const rooms = saved(1).members.map(({ healing }) => healing?.disk?.roomBytes ?? 0)
   t.ok(Math.min(...rooms) < dataBytes, 'as growth, the data would exceed the room')
-  t.match((await cluster()).healing?.detail, /healToTwo takes effect only when a disk is full, or has grown/)
+  t.match((await cluster()).healing?.detail, /healToTwo takes effect only when a disk is full, or when data/)
 
   await site.kill(2)
   await launch(3)

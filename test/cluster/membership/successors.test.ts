@@ -41,7 +41,7 @@ t.test('a successor names a dead host that blocks a join → replaces it first, 
   t.equal(first, 'host-5')
   await site.stop(5)
   await site.launch(5, '--replaces host-2')
-  await site.untilLogged(5, 'the setting replaces has no effect')
+  await site.untilLogged(5, 'setting has no effect, because')
   await site.allUp()
 })
 

@@ -220,7 +220,7 @@ t.test('autoscaler: a requested host never starts → it waits, gives up, and ma
   t.same(asked.memory.wanted, { hosts: 6, from: 3, untilMs: 301_000 })
   t.match(look(asked.memory, 100_000).why, /waiting for 6 hosts, but there are only 3/)
   const late = look(asked.memory, 301_000)
-  t.match(late.why, /6 hosts did not start in time/)
+  t.match(late.why, /6 hosts were requested in total, but the new ones did not start in time/)
   t.equal(look({ ...late.memory, growing: 5 }, 302_000).step, 'hold')
   t.equal(look({ ...late.memory, growing: 5 }, 340_000).step, 'grow')
 })

@@ -248,7 +248,7 @@ t.test('a host of an earlier release ignores the owed writes of a page → the p
   const requests = new CutRequests({ admin: async () => ({ pairs: [], next: null, corrupt: [], oversized: [] }) })
   const wanted = { partition: 0, epoch: '', after: undefined, from: ['h1'], hints: [], bucket: undefined, pairsMax: 64 }
   await requests.page({ ...wanted, owing: [] })
-  await t.rejects(requests.page({ ...wanted, owing: ['h2'] }), /a release that cannot read the writes/)
+  await t.rejects(requests.page({ ...wanted, owing: ['h2'] }), /a release that cannot back up writes/)
 })
 
 t.test('a datacenter retires → plans hold that up early, it takes no restore, and its groups can be removed later', async t => {

@@ -124,7 +124,7 @@ t.test('mirror of one bucket, with a host down → other buckets stay, and the h
   cluster.clock.advance(15_000)
   fits(t, await operator.restore(directory, cut, { isMirror }), { replaced: 4, removed: 4, failed: 0 })
   cluster.kill('h2', false)
-  await t.rejects(operator.restore(directory, cut, { isMirror }), /h2, h3 are down or behind/)
+  await t.rejects(operator.restore(directory, cut, { isMirror }), /down or behind \(h2, h3\)/)
   site.restart()
   site.purge([])
   t.same(site.read([...keys, 'ab/k']), ['1', '1', '1', '1', '', '', '', '', '2'])

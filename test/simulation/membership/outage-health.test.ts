@@ -21,7 +21,7 @@ async function healedToTwo(): Promise<SmallDisks> {
   rig.kill('h3')
   t.match(
     (await rig.site.admin('h1', 'cluster', {})).healing?.detail,
-    /healToTwo takes effect only when a disk is full, or has grown/
+    /healToTwo takes effect only when a disk is full, or when data/
   )
   await rig.fill('kept', 70)
   rig.site.wait(30_000)

@@ -38,13 +38,13 @@ t.test('healToTwo: disks fill to a half → status says what it waits for, and t
   const rig = new SmallDisks([100, 100, 100], { healAfterMs: 60_000, healToTwo: true })
   const detail = async () => (await rig.site.admin('h1', 'plan', {})).healing?.detail
   rig.kill('h3')
-  t.match(await detail(), /automatically: 2 hosts are too few.*healToTwo takes effect only when a disk is full, or has grown/)
+  t.match(await detail(), /automatically: 2 hosts are too few.*healToTwo takes effect only when a disk is full, or when data/)
   await rig.fill('sessions', 22)
   rig.site.wait(5_000)
   t.equal(await detail(), 'h3 is down, and will be removed by healToTwo')
 })
 
-const waits = /healToTwo takes effect only when a disk is full, or has grown/
+const waits = /healToTwo takes effect only when a disk is full, or when data/
 const acts = /will be removed by healToTwo/
 const detailsOf = (rig: SmallDisks) =>
   Promise.all(rig.site.running.map(async host => (await rig.site.admin(host, 'plan', {})).healing?.detail))
