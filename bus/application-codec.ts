@@ -60,7 +60,9 @@ class Packer {
 
   pack(given: unknown, depth: number): unknown {
     if (depth > limits.decodeDepthMax)
-      throw new TypeError(`'${this.#kind}' is circular, or nested deeper than ${limits.decodeDepthMax}: send a flatter value`)
+      throw new TypeError(
+        `message '${this.#kind}' is circular, or nested deeper than ${limits.decodeDepthMax}: send a flatter value`
+      )
     const value = this.#plainForm(this.#sendable(given), this.#places++)
     if (!hasMembers(value)) return value
     if (Array.isArray(value)) return [...value].map(each => this.pack(each, depth + 1))

@@ -51,7 +51,7 @@ t.test('application codec: a symbol, a cycle, or more levels than a receiver rea
   t.strictSame(valueIn(bytesOf(deepest)), deepest)
   const cycle = new Set()
   for (const value of [Symbol('a'), cycle.add(cycle), [deepest]])
-    throwsWith(t, () => bytesOf(value), { name: 'TypeError', message: /^'note' / })
+    throwsWith(t, () => bytesOf(value), { name: 'TypeError', message: /^message 'note' / })
 })
 
 t.test('application codec: maps nested as deep as objects may be → they arrive as sent', async t => {
