@@ -1,7 +1,7 @@
 // Compiles the sources into build/. By itself: npm run build
 import './node-version.mjs'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { attempt, describeFailure } from './command.mjs'
@@ -42,7 +42,14 @@ export async function build(top = root, { check = true } = {}) {
   // Its service would keep its memory for as long as this process lives, and `npm start` goes on to run a cluster.
   await (await import('esbuild')).stop()
   writeTracedFiles(top)
+  makeExecutable(top)
   writeFileSync(join(out, stampName), before)
+}
+
+/** npx does this only when it first links the checkout, so a command that is compiled again would lose the permission. */
+function makeExecutable(top) {
+  const { bin = {} } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'))
+  for (const path of Object.values(bin)) chmodSync(join(top, path), 0o755)
 }
 
 async function compile(top, project, options = []) {

@@ -11,7 +11,7 @@ import { isShortage } from '../../model/descriptor-shortage.ts'
 /**
  * This path resolves to the same folder from this module in `build/api/http/` and from the bundles in `build/deploy/bundles/`.
  */
-const folder = new URL('../../console/site/', import.meta.url)
+const siteFolder = new URL('../../console/site/', import.meta.url)
 const pageName = 'index.html'
 
 const types: Readonly<Record<string, string>> = Object.freeze({
@@ -44,15 +44,18 @@ interface SiteFile {
  * Serves the ops console. Its static files contain no cluster data, so they need no credentials. The page gets its data from the
  * other routes, which do need credentials.
  */
-export function consoleRoutes(app: FastifyInstance): void {
+export function consoleRoutes(app: FastifyInstance, folder = siteFolder): void {
   // The files are read on the first request, because most hosts never get one.
   let site: Promise<ReadonlyMap<string, SiteFile>> | undefined
   const send = async (request: FastifyRequest, reply: FastifyReply, name: string): Promise<FastifyReply> => {
-    site ??= readSite().catch((error: unknown) => {
+    site ??= readSite(folder).catch((error: unknown) => {
       site = undefined
       throw error
     })
-    const file = (await site).get(name)
+    const files = await site
+    // In a checkout, a build may be replacing the files. It writes the page after the files that the page needs.
+    if (!files.has(pageName)) site = undefined
+    const file = files.get(name)
     if (file === undefined) return sendFault(reply, fault('not_found', missingText(name)))
     const { type, bytes, zipped, etag } = file
     reply
@@ -78,7 +81,7 @@ function missingText(name: string): string {
     : 'the console has no such file, perhaps because the host was upgraded: reload the page'
 }
 
-async function readSite(): Promise<ReadonlyMap<string, SiteFile>> {
+async function readSite(folder: URL): Promise<ReadonlyMap<string, SiteFile>> {
   const names = await readdir(folder).catch((error: unknown) => {
     if (isShortage(error)) throw error
     return []

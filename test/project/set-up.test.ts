@@ -2,7 +2,7 @@
 import { folderFor } from '../bus/nats-fixture.ts'
 import t from 'tap'
 import { spawn } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -61,6 +61,13 @@ t.test('build: done → the bundler’s service ends, although the process goes 
       console.log(children.filter(child => child.spawnargs.some(word => word.startsWith('--service'))).map(child => child.killed).join())`
   })
   t.strictSame(await runScript(join(top, 'start.mjs'), [top]), { status: 0, stdout: 'true\n', stderr: '' })
+})
+
+t.test('build: the package has a command → it is executable', { skip: process.platform === 'win32' }, async t => {
+  const top = project(t.testdir())
+  writeTree(top, { 'package.json': '{"name":"small","type":"module","bin":{"a":"build/model/a.js"}}' })
+  await build(top)
+  t.equal(statSync(join(top, 'build/model/a.js')).mode & 0o111, 0o111)
 })
 
 t.test('build: a source was deleted → its output is deleted, too', async t => {

@@ -1,5 +1,10 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { gunzipSync } from 'node:zlib'
+import fastify from 'fastify'
 import t from 'tap'
+import { consoleRoutes } from '../../../api/http/console-routes.ts'
 import { fits } from '../../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
@@ -37,4 +42,14 @@ t.test('other paths of the console: a slash at the end → the page; a missing f
   fits(t, problemOf(missing), { code: 'not_found', detail: /reload the page/ })
   t.equal((await ask('POST', '/console', {})).statusCode, 401)
   t.equal((await ask('POST', '/console', {}, { authorization: 'Bearer secret' })).statusCode, 405)
+})
+
+t.test('console: first opened while a build replaces its files → 404, and the page once the build is complete', async t => {
+  const folder = t.testdir()
+  const app = fastify()
+  t.teardown(() => app.close())
+  consoleRoutes(app, pathToFileURL(`${folder}/`))
+  t.equal((await app.inject('/console')).statusCode, 404)
+  writeFileSync(join(folder, 'index.html'), 'the page')
+  t.equal((await app.inject('/console')).body, 'the page')
 })
