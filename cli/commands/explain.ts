@@ -40,9 +40,11 @@ async function screen(
     if (!reached) return [host, state, 'no answer', '', '-', '', '', '-']
     return [host, state, holding, version, siblings, tombstone ? 'yes' : '', digest, bytes]
   })
-  const verdict = agree
-    ? painted(output, 'green', 'the replicas that answered agree')
-    : painted(output, 'yellow', 'the replicas differ: reading the key repairs them')
+  const verdict = !preference.some(({ reached }) => reached)
+    ? painted(output, 'red', 'no replica answered')
+    : agree
+      ? painted(output, 'green', 'the replicas that answered agree')
+      : painted(output, 'yellow', 'the replicas differ: reading the key repairs them')
   const pending = hints
     .map(
       hint =>

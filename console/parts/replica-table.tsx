@@ -60,7 +60,8 @@ function verdictOf({ agree, preference, partition, tombstone_waits: waits }: Exp
   const some = silent === 0 ? 'All replicas' : 'The replicas that answered'
   const deleted =
     waits === null ? '' : ` The key was deleted; its tombstone stays for a while${waits === '' ? '' : `: ${waits}`}.`
-  const text = agree ? `${some} agree.` : 'The replicas differ. Reading the key repairs them: choose Refresh.'
+  const verdict = agree ? `${some} agree.` : 'The replicas differ. Reading the key repairs them: choose Refresh.'
+  const text = silent === preference.length ? 'No replica answered.' : verdict
   return `${text} The key is in partition ${partition}.${deleted}`
 }
 

@@ -594,6 +594,14 @@ t.test('carillon explain: a replica that did not answer → its counts are shown
   t.match(terminal.out, /^b +up +no answer +- +- *$/m)
 })
 
+t.test('carillon explain: no replica answered → says so, and not that they agree', async t => {
+  const preference = [{ host: 'a', role: 'primary', state: 'down', reached: false, dots: [] }]
+  const explain = () => ({ partition: 1, preference, hints: [], agree: true, tombstone_waits: null })
+  const terminal = new TestTerminal(new TestCluster({ explain }))
+  await run(terminal, 'explain', 'cart')
+  t.equal(terminal.out.split('\n')[1], 'no replica answered')
+})
+
 t.test('carillon explain → says what the purge of a tombstone waits for, and nothing if there is no tombstone', async t => {
   for (const [waits, line] of [
     ['the ring is changing', 'the tombstone is not purged yet: the ring is changing'],
