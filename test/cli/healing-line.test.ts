@@ -15,3 +15,9 @@ t.test('a host of 0.9.0 says why healing is blocked → only its reason is shown
   const detail = 'h3 is down, and the cluster does not heal: 2 hosts are too few. Start it, replace it, or run carillon remove h3'
   t.equal(obstacleOf({ state: 'blocked', host: 'h3', seconds_left: null, seconds_postponed: 0, detail }), '2 hosts are too few')
 })
+
+t.test('healing is blocked by a paused plan → the reason does not repeat that the host is down', async t => {
+  const reason = 'the healing plan is paused: run carillon resume'
+  const detail = `h3 is down, and ${reason}`
+  t.equal(obstacleOf({ state: 'blocked', host: 'h3', seconds_left: null, seconds_postponed: 0, detail }), reason)
+})
