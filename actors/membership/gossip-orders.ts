@@ -1,7 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import { membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { deathIn, isFreeToRemove, isOwner, lossOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { deathIn, isFreeToRemove, isOwner, lossOf, lossWarningOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { beingRemoved, type Change, changesOf, possibleWitnessesOf, promisedChanges } from '../../model/moves/ring-change.ts'
@@ -11,7 +11,7 @@ import { diskOf, outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
 import { expelledRow, isSucceeding } from '../../model/moves/step/transitions.ts'
-import { hasVotes } from '../ring/bucket-table.ts'
+import { hasVotes, replicaCountsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
@@ -298,6 +298,11 @@ function lossIn(state: GossipState): string | undefined {
   return state.cluster === undefined ? undefined : lossOf(ringRowsOf(state), state.cluster)
 }
 
+function warningIn(state: GossipState): string | undefined {
+  const { cluster, table } = state
+  return cluster && lossWarningOf(ringRowsOf(state), cluster, replicaCountsIn(table, cluster.replicas))
+}
+
 function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeReply>, context: GossipContext): void {
   const members = ringRowsOf(state)
   const member = state.members.get(uid)!
@@ -305,7 +310,7 @@ function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeRep
     ({ kind, subject, replaced }) => kind !== 'join' && (subject.uid === uid || replaced?.uid === uid)
   )
   const isDead = beingRemoved(members).has(uid)
-  const warning = isDead ? lossIn(state) : undefined
+  const warning = isDead ? warningIn(state) : undefined
   const stands = isGone(member.state) ? member.state : isDead ? 'removing' : member.standing
   const waitsFor = isDead && own === undefined ? waitsOfTurn(state) : waitsOfChange(state, member, own)
   context.send(replyTo, { kind: 'change-told', host: member.name, stands, waitsFor, ...(warning !== undefined && { warning }) })
@@ -324,7 +329,11 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
     const isAhead = own.subject.standing === 'joining' && moving.companions === undefined && late.includes(own.subject)
     const named = late.filter(each => !isAhead || each === own.subject || isDoubted(each.state) || lacksRoom(each))
     const awaited = new Set([...named, ...missedIn(members).filter(member => member === own.by)])
-    return [...awaited].map(each => waitFor(state, each, lackOfData(each)))
+    // A departing host receives no data.
+    const departing = own.kind === 'leave' ? own.subject : own.replaced
+    return [...awaited].map(each =>
+      waitFor(state, each, each === departing ? 'has not confirmed the change yet' : lackOfData(each))
+    )
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
   const late = unseen(members).map(each => waitFor(state, each, 'does not use the new ring yet'))

@@ -3,13 +3,14 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership/membership.ts'
-import { planIn, progressOf, turnsIn, turnsLeft } from '../../model/moves/plan.ts'
+import { deadIn, inCommitOrder, planIn, progressOf, turnsIn, turnsLeft } from '../../model/moves/plan.ts'
 import { changeOf, isOpen, type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change.ts'
 import { isSameChange, type Plan, type StagedChange } from '../../model/moves/staged-plan.ts'
 import { whyNotLeave } from '../../model/moves/readiness.ts'
 import { outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { without } from '../../model/moves/step/transitions.ts'
+import { replicaCountsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, takeRingEvent } from './gossip-changes.ts'
 import { needlessSelvesOf } from './gossip-former-selves.ts'
 import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
@@ -101,16 +102,15 @@ function carryOut(
     case 'commit': {
       if (plan.isCommitted) return undefined
       // Some changes may be done already: a keeper that lost power may have forgotten that the plan was committed.
-      const changes = plan.changes.filter(change => !isDone(state, change))
-      const why = whyNotPlanned(changes, settingOf(state))
+      const left = plan.changes.filter(change => !isDone(state, change))
+      const why = whyNotPlanned(left, settingOf(state))
       if (why !== undefined) return why
-      const isUrgent = (change: StagedChange): number => deadIn(state, change).length
-      changes.sort((a, b) => isUrgent(b) - isUrgent(a))
+      const changes = inCommitOrder(left, state.members.members)
       const full = order.ignoresRoom === true ? undefined : whyNoRoomFor(state, self, { ...plan, changes })
       if (full !== undefined) return full
       context.log.info({ plan: plan.id, changes: changes.length }, 'committed a plan')
       keep({ isCommitted: true, changes: changes.length === 0 ? plan.changes : changes })
-      for (const subject of changes.flatMap(change => deadIn(state, change)))
+      for (const subject of changes.flatMap(change => deadIn(change, state.members.members)))
         takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
       return undefined
     }
@@ -147,12 +147,6 @@ function whyNoRoomFor(state: GossipState, keeper: Member, plan: Plan): Fault | u
       ? 'Enlarge the disks, delete keys, or run carillon abort and add hosts first. To start anyway, run carillon commit --ignore-room'
       : 'Enlarge the disks, or delete keys'
   return state.cluster && whyNoRoom(outlookOf(turnsLeft({ keeper, plan }, members), members, state.cluster), 'the plan', remedy)
-}
-
-/** The dead host that a change replaces, if any. Such changes go first, since a dead host cannot take data over. */
-function deadIn(state: GossipState, change: StagedChange): readonly Member[] {
-  const replaced = change.kind === 'replace' && change.isDead ? state.members.get(change.replaced) : undefined
-  return replaced?.state === 'down' ? [replaced] : []
 }
 
 function settingOf(state: GossipState): PlanSetting {
@@ -242,6 +236,7 @@ function replyWithPlan(state: GossipState, replyTo: Ref<PlanReply>, context: Gos
     kind: 'plan-told',
     cluster: state.cluster,
     hostsNeeded: hostsNeeded(state),
+    replicaCounts: replicaCountsIn(state.table, state.cluster.replicas),
     members,
     waitsFor: waitsFor(state),
     ...(healing && { healing }),

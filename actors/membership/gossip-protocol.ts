@@ -324,6 +324,8 @@ export type PlanReply =
       readonly cluster: ClusterShape
       /** Highest n of any bucket. */
       readonly hostsNeeded: number
+      /** All values of n that any bucket uses. Hosts of 0.9.0 and earlier leave it out. */
+      readonly replicaCounts?: readonly number[]
       /**
        * The members as the replying host sees them. The plan, its progress, and the rings before and after it are derived from
        * them.

@@ -21,7 +21,7 @@ command and the commit with &&, so that a failure to stage is not mistaken for s
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Apply the staged changes in the order in which they were staged. Consecutive joins run together.')
+  command.description('Apply the staged changes in the order that carillon plan shows. Consecutive joins run together.')
   command.option('--ignore-room', ignoreRoomHelp)
   addWaitOptions(command, 'wait until the plan is complete, and report what it is waiting for', withinSecondsDefault)
   addAdminOptions(command).action((flags: Flags) => {

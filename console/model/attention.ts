@@ -330,7 +330,7 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
     const state = away.every(name => hasStopped(name, cluster)) ? 'down after a planned stop' : areDown ? 'down' : 'not answering'
-    const effect = findings.some(({ code }) => code === 'bucket_unmet')
+    const effect = findings.some(({ code }) => code === 'bucket_unmet' || code === 'bucket_offline')
       ? 'and some buckets need more replicas than are up'
       : servesAll
         ? 'but every key can still be read and written'

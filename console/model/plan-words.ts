@@ -33,8 +33,8 @@ export function healingWords(healing: HealingShown): string {
 /** Says how many host failures the quorums can survive while a plan runs. */
 export function marginWords(margin: number): string {
   if (margin < 0) return 'Some keys will be temporarily unavailable for reads and writes.'
-  if (margin === 0) return 'Every key stays available, unless another host fails in the meantime.'
-  return `Every key stays available, even if ${margin === 1 ? 'another host fails' : `${margin} other hosts fail`} in the meantime.`
+  if (margin === 0) return 'Every partition keeps its quorum, unless another host fails in the meantime.'
+  return `Every partition keeps its quorum, even if ${margin === 1 ? 'another host fails' : `${margin} other hosts fail`} in the meantime.`
 }
 
 /** When a new host would join a datacenter. A change of the ring needs all of its owners. */

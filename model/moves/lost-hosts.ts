@@ -1,5 +1,5 @@
 import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
-import { quorumOf } from '../quorum.ts'
+import { quorumOf, strandedOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
 import { beingRemoved, changesOf, declaredDead, decodeSeen } from './ring-change.ts'
 
@@ -46,6 +46,27 @@ export function lossOf(members: readonly Member[], shape: RingOptions): string |
     `${harmed.length} of ${owners.length} partitions have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost, and locks that are still held may be granted to other clients` +
     (empty === 0 ? '' : `; ${empty} of them have no other replica, and may need a restore from a backup`)
   )
+}
+
+/**
+ * Like `lossOf`, but also covers the buckets with fewer replicas than the ring, which keep their keys on a partition's first owners.
+ * @param replicaCounts all values of n that any bucket uses
+ */
+export function lossWarningOf(
+  members: readonly Member[],
+  shape: RingOptions,
+  replicaCounts: readonly number[]
+): string | undefined {
+  const down = downOwnersOf(members).map(({ name }) => name)
+  if (down.length === 0) return undefined
+  const { owners } = ringOf(members, shape)
+  const n = Math.min(...replicaCounts)
+  const lost = n < shape.replicas ? strandedOf(owners, n, down).length : 0
+  const ofBuckets =
+    lost === 0
+      ? []
+      : `in buckets with n = ${n}, ${lost} of ${owners.length} partitions have no replica except on ${down.join(', ')}: their keys are lost, unless you restore a backup`
+  return [lossOf(members, shape) ?? [], ofBuckets].flat().join('; ') || undefined
 }
 
 /** The command that removes a host. @param hostsNeeded the highest n of any bucket */

@@ -40,17 +40,29 @@ function comesBefore(a: KeptPlan, b: KeptPlan): boolean {
   )
 }
 
+/** The owner that a change replaces because it is dead, while that host is down. */
+export function deadIn(change: StagedChange, members: readonly Member[]): readonly Member[] {
+  if (change.kind !== 'replace' || !change.isDead) return []
+  return members.filter(({ uid, state }) => uid === change.replaced && state === 'down')
+}
+
+/** The order that a commit gives the changes. Replacements of dead hosts come first, since the other changes wait for them. */
+export function inCommitOrder(changes: readonly StagedChange[], members: readonly Member[]): readonly StagedChange[] {
+  return changes.toSorted((a, b) => deadIn(b, members).length - deadIn(a, members).length)
+}
+
 /** The changes in the order in which they run. A change that removes the keeper of the plan comes last. */
-export function turnsOf({ keeper, plan }: KeptPlan): readonly StagedChange[] {
+export function turnsOf({ keeper, plan }: KeptPlan, members: readonly Member[]): readonly StagedChange[] {
+  const changes = plan.isCommitted ? plan.changes : inCommitOrder(plan.changes, members)
   const endsKeeper = (change: StagedChange): boolean =>
     (change.kind === 'leave' && change.uid === keeper.uid) || (change.kind === 'replace' && change.replaced === keeper.uid)
-  return [...plan.changes.filter(change => !endsKeeper(change)), ...plan.changes.filter(endsKeeper)]
+  return [...changes.filter(change => !endsKeeper(change)), ...changes.filter(endsKeeper)]
 }
 
 /** The remaining changes, in lists that each make one change of the ring. Only consecutive joins share a list. */
 export function turnsLeft(kept: KeptPlan, members: readonly Member[]): readonly (readonly StagedChange[])[] {
   return inTurns(
-    turnsOf(kept).filter(change => ['waiting', 'moving'].includes(progressOf(change, members))),
+    turnsOf(kept, members).filter(change => ['waiting', 'moving'].includes(progressOf(change, members))),
     members
   )
 }

@@ -57,6 +57,7 @@ export const clusterOperations = {
       wire: orNull(whole('Version of the wire protocol that all hosts support')),
       hosts: objects(),
       hosts_needed: whole('Hosts that a datacenter must keep: the highest n of any bucket'),
+      lowest_n: whole('The lowest n of any bucket'),
       removed: texts('Names of the hosts that were removed and may not rejoin; absent if none'),
       plan: any(),
       health: object(

@@ -1,6 +1,6 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { highestN } from '../../actors/ring/bucket-table.ts'
+import { highestN, replicaCountsIn } from '../../actors/ring/bucket-table.ts'
 import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
@@ -68,6 +68,8 @@ export interface ClusterShown extends Outlook {
   readonly hosts: readonly HostShown[]
   /** Hosts that a datacenter must keep: the highest n of any bucket. Earlier releases leave it out. */
   readonly hosts_needed?: number
+  /** The lowest n of any bucket. Hosts of 0.9.0 and earlier leave it out. */
+  readonly lowest_n?: number
   /** Names of the hosts that are shut out by a removal; absent if none. Hosts of 0.8.0 and earlier leave it out. */
   readonly removed?: readonly string[]
   /** Whether the cluster is healthy, and the reasons if not. */
@@ -161,6 +163,7 @@ export async function clusterShown(
       })
     ),
     hosts_needed: highestN(table, view.replicas),
+    lowest_n: Math.min(...replicaCountsIn(table, view.replicas)),
     ...(view.barred !== undefined && { removed: view.barred }),
     ...outlook,
     health: clusterHealthOf(view, {

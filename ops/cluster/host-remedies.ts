@@ -20,6 +20,7 @@ export interface ClusterOutline extends Outlook {
   readonly hosts: readonly HostOutline[]
   readonly wire?: number | null
   readonly hosts_needed?: number
+  readonly lowest_n?: number
   readonly removed?: readonly string[]
   readonly health?: {
     readonly reasons: readonly {
@@ -32,7 +33,7 @@ export interface ClusterOutline extends Outlook {
   }
 }
 
-type Hosts = Pick<ClusterOutline, 'hosts' | 'hosts_needed'>
+type Hosts = Pick<ClusterOutline, 'hosts' | 'hosts_needed' | 'lowest_n'>
 
 /** Whether enough hosts remain without this one, even if the other hosts that are down were removed first. */
 export function mayRemove({ hosts, hosts_needed: needed = Number.POSITIVE_INFINITY }: Hosts, host: HostOutline): boolean {
@@ -47,6 +48,13 @@ function mayLoseWrites({ hosts }: Hosts, host: HostOutline): boolean {
   return down.length > 1 && down.some(each => isPlaceOf(host, each))
 }
 
+/** Whether the host owns partitions while a bucket keeps only one copy of each key. */
+export function hasOnlyCopies({ hosts, lowest_n: n }: Hosts, host: HostOutline): boolean {
+  return n === 1 && hosts.some(each => isPlaceOf(host, each))
+}
+
+export const onlyCopiesCost = 'loses the keys that it holds in buckets with n = 1'
+
 /** Whether `owner` has partitions, and is the host itself or its former identity. */
 function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
   return owner.partitions !== 0 && (owner.name === host.name || owner.successor === host.name)
@@ -54,9 +62,12 @@ function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
 
 /** What the operator has to accept to remove this host; undefined if the removal needs no confirmation. */
 export function costOfRemoval(cluster: Hosts, host: HostOutline): string | undefined {
-  if (mayLoseWrites(cluster, host))
-    return 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
-  return mayRemove(cluster, host) ? undefined : 'leaves too few hosts to store every copy of each key'
+  const cost = mayLoseWrites(cluster, host)
+    ? 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
+    : mayRemove(cluster, host)
+      ? []
+      : 'leaves too few hosts to store every copy of each key'
+  return [hasOnlyCopies(cluster, host) ? onlyCopiesCost : [], cost].flat().join('. It also ') || undefined
 }
 
 /**

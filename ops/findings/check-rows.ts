@@ -141,6 +141,12 @@ export const checkRows = {
     ],
     workaround: ({ lowering }) => lowering && remedyText([majorityWay(lowering)])
   }),
+  bucket_offline: checkRow({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'keys of these partitions may appear to be missing',
+    remedy: 'bring the hosts back. If you remove or replace them instead, these keys are lost'
+  }),
   /** `lowering` is the bucket and the properties that fit the hosts, if it accepts them. */
   bucket_replicas: checkRow<{ adding: Way; lowering: string | undefined }>({
     severity: 'warning',

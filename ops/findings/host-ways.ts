@@ -4,7 +4,14 @@ import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { wireOfSuccessors } from '../../model/wire-version.ts'
-import { type ClusterOutline, costOfRemoval, type HostOutline, zoneCostOf } from '../cluster/host-remedies.ts'
+import {
+  type ClusterOutline,
+  costOfRemoval,
+  hasOnlyCopies,
+  type HostOutline,
+  onlyCopiesCost,
+  zoneCostOf
+} from '../cluster/host-remedies.ts'
 import { absentNames, hasStopped, isHeld, isSpare, successionOf } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
@@ -87,18 +94,15 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   // The plan's successor is gone too, so the plan cannot be completed.
   const abort = staged === undefined ? [] : ['carillon abort']
-  const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
+  const isLossy = hasOnlyCopies(cluster, host)
+  const caveat = `${once}${isLossy ? `. This ${onlyCopiesCost}` : ''}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
   const isNamed = knowsSuccessors(cluster)
-  const start = hostCommand(
-    cluster,
-    { name: successor, zone, dc: host.dc, ...(isNamed && { replaces: name }) },
-    absent.length > 1 || !isNamed
-  )
+  // If writes may be lost, a successor does not begin by itself.
+  const needsPlan = absent.length > 1 || isLossy || !isNamed
+  const start = hostCommand(cluster, { name: successor, zone, dc: host.dc, ...(isNamed && { replaces: name }) }, needsPlan)
   const text = `replace it with a new host${setUpText(cluster, 'recovery.md#replace-a-host')}`
-  // If several hosts are down, writes may be lost, so a successor does not begin by itself.
-  if (absent.length > 1 || !isNamed)
-    return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
+  if (needsPlan) return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
   const release =
     (cluster.wire ?? 0) < wireOfSuccessors
       ? '. On the new host, install the newest release that is in use in the cluster, and watch its log'
@@ -256,5 +260,5 @@ function freeName(
 
 /** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
 export function planCaveat({ plan }: ClusterOutline): string {
-  return plan ? ' (but first abort the changes that carillon plan shows, unless they can complete)' : ''
+  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
 }

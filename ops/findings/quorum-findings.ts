@@ -1,5 +1,5 @@
 import { counted } from '../../api/wording.ts'
-import { quorumOf } from '../../model/quorum.ts'
+import { quorumOf, strandedOf } from '../../model/quorum.ts'
 import type { Way } from '../../model/remedy.ts'
 import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
@@ -45,8 +45,22 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, cluster: Clu
   return [
     ...needsFindings(undefined, defaults, owners.size, up, away, defaults.n, adding),
     ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, away, defaults.n, adding)),
+    ...buckets.flatMap(each => strandedFindings(each, ring, away)),
     ...buckets.flatMap(each => resizeFindings(each, awayNames(hosts)))
   ]
+}
+
+/** A bucket with fewer replicas than the ring can lose all replicas of a key while every partition still has its quorum. */
+function strandedFindings(
+  { bucket, n, resizing }: CheckupShown['buckets'][number],
+  ring: RingShown,
+  away: readonly string[]
+): Finding[] {
+  const copies = Math.min(n, ...(resizing?.from ?? []))
+  const stranded = copies < ring.replicas ? strandedOf(ring.owners, copies, away) : []
+  if (stranded.length === 0) return []
+  const what = `bucket ${bucket}: with n = ${copies}, no replica is up for ${stranded.length} of ${counted(ring.owners.length, 'partition')}`
+  return found('bucket_offline', { what, away: away.filter(name => stranded.some(names => names.includes(name))) })
 }
 
 function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number], away: readonly string[]): Finding[] {

@@ -4,7 +4,7 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { lossOf } from '../../model/moves/lost-hosts.ts'
+import { lossWarningOf } from '../../model/moves/lost-hosts.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { planIn, type Progress, progressOf, turnsLeft, turnsOf } from '../../model/moves/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/moves/plan-preview.ts'
@@ -248,18 +248,19 @@ function healingOf({ healing }: PlanState): Pick<Outlook, 'healing'> {
   return { healing: { state: stands, host, seconds_left: left, seconds_postponed: Math.ceil(postponedMs / 1_000), detail: text } }
 }
 
-function briefOf({ members, waitsFor, cluster }: PlanState): PlanBrief | null {
+function briefOf({ members, waitsFor, cluster, replicaCounts = [cluster.replicas] }: PlanState): PlanBrief | null {
   const kept = planIn(members)
   if (kept === undefined) return null
   const { plan, keeper } = kept
-  const warning = plan.changes.some(change => change.kind === 'replace' && change.isDead) ? lossOf(members, cluster) : undefined
+  const replacesDead = plan.changes.some(change => change.kind === 'replace' && change.isDead)
+  const warning = replacesDead ? lossWarningOf(members, cluster, replicaCounts) : undefined
   return {
     id: plan.id,
     keeper: keeper.name,
     by: plan.by ?? 'operator',
     state: plan.isPaused ? 'paused' : plan.isCommitted ? 'under way' : 'staged',
     throttle: plan.bytesPerSecond,
-    changes: turnsOf(kept).map(change => changeShown(change, members)),
+    changes: turnsOf(kept, members).map(change => changeShown(change, members)),
     waits_for: waitsFor,
     ...(warning !== undefined && { warning })
   }

@@ -294,6 +294,32 @@ t.test('doctor: a host is away → the removal is named in the form that the clu
 })
 
 t.test(
+  'doctor: a host with the only copy of some keys is down → the bucket is named, and both ways out state the loss',
+  async t => {
+    const findingsWith = (bucket: NonNullable<Changes['bucket']>, hosts: NonNullable<Changes['hosts']>) => {
+      const facts = clusterWith({ hosts, bucket })
+      const cluster = { ...facts, about: { ...facts.about, hosts_needed: 3, lowest_n: bucket.n } }
+      return findingsOf({ nowMs, cluster, silent: [], local: undefined })
+    }
+    const offline = (...given: Parameters<typeof findingsWith>): string[] =>
+      findingsWith(...given).flatMap(({ code, detail }) => (code === 'bucket_offline' ? detail : []))
+    const [down, single, double] = [{ state: 'down' }, { n: 1, r: 0, w: 0 }, { n: 2, r: 0, w: 0 }]
+    const resizing = { from: [1], filled: 1, hosts: 4, waits_for: ['a'] }
+    const ofSingle = ['bucket orders: with n = 1, no replica is up for 3 of 4 partitions']
+    t.strictSame(offline(single, { a: down }), ofSingle)
+    t.strictSame(offline({ n: 3, r: 0, w: 0, resizing }, { a: down }), ofSingle, 'the other copies are not complete yet')
+    t.strictSame(offline(single, { d: down }), [], 'that host is never the first owner')
+    t.strictSame(offline(double, { a: down }), [])
+    t.strictSame(offline(double, { a: down, b: down }), ['bucket orders: with n = 2, no replica is up for 2 of 4 partitions'])
+
+    const { remedy } = findingsWith(single, { a: down }).find(({ code }) => code === 'host_away')!
+    t.match(remedy, /This loses the keys that it holds in buckets with n = 1: .*carillon replace a /)
+    t.match(remedy, /which loses the keys that it holds in buckets with n = 1: carillon remove a --accept-loss --wait$/)
+    t.notMatch(remedy, /automatically/)
+  }
+)
+
+t.test(
   'doctor: a host does not answer the command → slow if the others consider it up, and named once if it is down',
   async t => {
     const silent = [{ server: 'nats://b:7420', why: 'it accepts connections but does not answer' }]

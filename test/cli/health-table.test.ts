@@ -236,6 +236,12 @@ const troubles: Readonly<Record<string, Trouble>> = {
     machines: [disk({ used_bytes: 96 * gb, refuses_writes: true })],
     checkups: [{ hints }],
     checkup: { buckets: [{ bucket: 'all', n: 4, r: 0, w: 4 }] }
+  },
+  'an outage of an only replica': {
+    reasons: [reasonOf('host_away', 'b', { state: 'down' })],
+    hosts: [{}, { state: 'down' }],
+    owners: [['b', 'c', 'd']],
+    checkup: { buckets: [{ bucket: 'single', n: 1, r: 0, w: 0 }] }
   }
 }
 

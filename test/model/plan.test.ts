@@ -88,6 +88,19 @@ t.test('plan: several → the committed one is in effect, then the earliest; tho
   t.equal(planIn(hosts), undefined)
 })
 
+t.test('plan: a dead host’s replacement is staged last → it is shown first, as the commit will order it', async t => {
+  const plan = staged([
+    { kind: 'leave', uid: 3 },
+    { kind: 'replace', uid: 9, replaced: 2, isDead: true }
+  ])
+  const members = hosts.map(host => (host.uid === 2 ? { ...host, state: 'down' as const } : host))
+  const order = (isCommitted: boolean, known: readonly Member[]): number[] =>
+    turnsOf({ keeper: hosts[0]!, plan: { ...plan, isCommitted } }, known).map(({ uid }) => uid)
+  t.strictSame(order(false, members), [9, 3])
+  t.strictSame(order(false, hosts), [3, 9], 'the host has returned')
+  t.strictSame(order(true, members), [3, 9], 'a committed plan keeps the order that its keeper has stored')
+})
+
 t.test("plan: the host that keeps it leaves → its change runs last; the members' rows show which change is next", async t => {
   const plan = staged(
     [
@@ -99,7 +112,7 @@ t.test("plan: the host that keeps it leaves → its change runs last; the member
   const [keeper, second, ...others] = hosts as [Member, Member, ...Member[]]
   const kept = { keeper, plan }
   t.same(
-    turnsOf(kept).map(({ uid }) => uid),
+    turnsOf(kept, hosts).map(({ uid }) => uid),
     [2, 1]
   )
   t.equal(turnsIn(kept, hosts)[0]?.uid, 2)

@@ -32,6 +32,26 @@ t.test('a successor dies and is removed, and the old host returns → no later e
   t.same(three.map(barredAt), [['h4'], ['h4'], ['h4']])
 })
 
+t.test(
+  'a bucket has n = 1, and one of four hosts is gone → its removal warns that keys are lost; with n = 2 it does not',
+  async t => {
+    for (const n of [1, 2]) {
+      const rig = new LostHostsRig(2, 4)
+      rig.client.setBucket('few', { n })
+      rig.run(20_000)
+      rig.lose('h4')
+      t.strictSame(rig.told('h1')?.replicaCounts, [3, n])
+      const reply = rig.remove('h1', 'h4')
+      t.match(reply, /^removing/)
+      t.equal(
+        /in buckets with n = 1, 2 of 8 partitions have no replica except on h4: their keys are lost/.test(reply),
+        n === 1,
+        reply
+      )
+    }
+  }
+)
+
 t.test('two of three hosts are gone → their removal needs a confirmation; the last host serves, and others can join', async t => {
   const rig = new LostHostsRig(2, 3)
   rig.lose('h2', 'h3')
