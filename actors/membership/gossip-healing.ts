@@ -210,7 +210,7 @@ export function healingStatusOf(
       stands: 'blocked',
       host,
       postponedMs,
-      text: `${host} is down, and the healing plan is paused: run carillon resume`
+      text: 'the healing plan is paused: run carillon resume'
     }
   if (verdict.stands === 'under way')
     return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }

@@ -28,5 +28,5 @@ export const cannotHeal = 'the cluster cannot heal itself'
  * because the remedy for the dead host gives it in full.
  */
 export function obstacleOf({ detail }: HealingShown): string {
-  return /^\S+ is down, and [^:]*: (.*)\. Start it, /.exec(detail)?.[1] ?? detail.replace(/^\S+ is down, and /, '')
+  return /^\S+ is down, and [^:]*: (.*)\. Start it, /.exec(detail)?.[1] ?? detail
 }

@@ -16,8 +16,11 @@ t.test('a host of 0.9.0 says why healing is blocked → only its reason is shown
   t.equal(obstacleOf({ state: 'blocked', host: 'h3', seconds_left: null, seconds_postponed: 0, detail }), '2 hosts are too few')
 })
 
-t.test('healing is blocked by a paused plan → the reason does not repeat that the host is down', async t => {
-  const reason = 'the healing plan is paused: run carillon resume'
-  const detail = `h3 is down, and ${reason}`
-  t.equal(obstacleOf({ state: 'blocked', host: 'h3', seconds_left: null, seconds_postponed: 0, detail }), reason)
+t.test('the healing plan is paused → status names the dead host once, and says how to continue', async t => {
+  const rig = new JobRig(9, { hosts: 4, healAfterMs: 10_000 })
+  rig.cluster.kill('h4', false)
+  for (let ms = 0; ms < 60_000 && (await rig.admin('h1', 'plan', { brief: true })).plan === null; ms += 20) rig.wait(20)
+  await rig.carillon('pause')
+  const { out } = await rig.carillon('status')
+  t.match(out.replaceAll(/\s+/g, ' '), 'h4 is down, and the cluster cannot heal itself: the healing plan is paused: run')
 })
