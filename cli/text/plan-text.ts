@@ -62,15 +62,14 @@ export function definePlanOrder(
   description: string
 ): void {
   addAdminOptions(command.description(description)).action((flags: AdminFlags) =>
-    withCluster(terminal, flags, async cluster =>
-      printBrief(
-        terminal,
-        flags,
-        cluster,
-        await orderPlan(cluster, what, {}, flags.timeout),
-        what === 'abort' ? abortedText : undefined
-      )
-    )
+    withCluster(terminal, flags, async cluster => {
+      if (what !== 'abort') return printBrief(terminal, flags, cluster, await orderPlan(cluster, what, {}, flags.timeout))
+      const changes = (await briefPlan(cluster, flags.timeout))?.changes ?? []
+      const plan = await orderPlan(cluster, what, {}, flags.timeout)
+      for (const change of changes.filter(({ stands }) => stands === 'ending' || stands === 'done'))
+        await terminal.errors.write(`warning: "${changeText(change)}" has already taken effect, and is not undone\n`)
+      return printBrief(terminal, flags, cluster, plan, abortedText)
+    })
   )
 }
 

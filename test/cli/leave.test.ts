@@ -3,6 +3,7 @@ import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { Site } from '../../simulation/operator/site.ts'
 import { fits, rejectsWith } from '../patterns.ts'
+import { JobRig } from '../simulation/jobs/operated-jobs-rig.ts'
 import { servingCluster } from '../simulation/serving-cluster.ts'
 import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -88,4 +89,15 @@ t.test('leave: --abort for one host that waits for its turn in a plan → refuse
   fits(t, await site.admin('h1', 'leave', { host: 'h1', order: 'tell' }), { stands: 'up' })
   fits(t, await leave('h1 --now --abort'), { status: 1, err: /h1 is leaving as part of a plan: run carillon abort/ })
   fits(t, await leave('h2 --now --abort'), { status: 0, out: 'h2 stays\n' })
+})
+
+t.test('carillon abort: a host has already left the ring → a warning says that its departure is not undone', async t => {
+  const rig = new JobRig(9, { hosts: 4 })
+  await rig.carillon('leave h4')
+  t.equal((await rig.carillon('abort')).err, '', 'a staged change is discarded')
+  await rig.carillon('leave h4')
+  await rig.carillon('commit')
+  const stands = async () => (await rig.admin('h1', 'plan', { brief: true })).plan?.changes[0]?.stands
+  for (let ms = 0; ms < 60_000 && (await stands()) !== 'ending'; ms += 10) rig.wait(10)
+  t.equal((await rig.carillon('abort')).err, 'warning: "leave h4" has already taken effect, and is not undone\n')
 })
