@@ -28,7 +28,7 @@ export async function busiestLines(
     { title: 'KEY', headings: [], rows: keys.map(each => requestsRow(each, `${each.bucket}/${nameOf(each)}`, width)) }
   ]
   const busy = sections.filter(section => section.rows.length > 0)
-  if (busy.length === 0) return ['No client sent a request in the last hour.']
+  if (busy.length === 0) return ['No client was seen in the last hour.']
   const notes = silent.length === 0 ? [] : [truncated(printable(`not included: ${silent.join(', ')}`), columns)]
   // Each table has headings, and an empty line before the next one.
   const room = rows - notes.length - 2 * busy.length + 1

@@ -17,7 +17,7 @@ export function shareText(share: number): string {
 export function clientsSentence(clients: readonly BusyClient[]): string {
   const [first, second] = clients.filter(({ minute }) => minute.share > 0)
   if (first === undefined)
-    return clients.length === 0 ? 'No client sent a request in the last hour.' : 'No client sent a request in the last minute.'
+    return `No client was seen in the last ${clients.length === 0 ? 'hour' : 'minute'}. Very short connections may be missed.`
   const name = oneLine(first.client, 64)
   if (second === undefined && first.minute.share > 0.99) return `${name} was the only client in the last minute.`
   return `${name} caused ${shareText(first.minute.share)} of the load in the last minute.`

@@ -108,7 +108,10 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
               <time dateTime={new Date(atMs).toISOString()}>{timeText(atMs, nowMs)}</time>
               <HostName name={host} />
               <span>
-                {before} → <Badge level={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warn'}>{state}</Badge>
+                {before} →{' '}
+                <Badge level={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warn'}>
+                  {before === 'leaving' && state === 'removed' ? 'left' : state}
+                </Badge>
               </span>
             </li>
           ))}
