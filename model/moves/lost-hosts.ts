@@ -1,7 +1,7 @@
 import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { quorumOf, strandedOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
-import { beingRemoved, changesOf, declaredDead, decodeSeen } from './ring-change.ts'
+import { atTurn, beingRemoved, type Change, changesOf, declaredDead, decodeSeen } from './ring-change.ts'
 
 /** The host's declaration that the member `uid` is dead, if it has one. */
 export function deathIn({ dead }: Member, uid: number): Death | undefined {
@@ -67,6 +67,27 @@ export function lossWarningOf(
       ? []
       : `in buckets with n = ${n}, ${lost} of ${owners.length} partitions have no replica except on ${down.join(', ')}: their keys are lost, unless you restore a backup`
   return [lossOf(members, shape) ?? [], ofBuckets].flat().join('; ') || undefined
+}
+
+/**
+ * Whether a change may give a host that is being removed keys that it does not hold yet.
+ * @param replicaCounts all values of n that any bucket uses
+ */
+export function givesToRemoved(
+  change: Change,
+  members: readonly Member[],
+  shape: RingOptions,
+  replicaCounts: readonly number[]
+): boolean {
+  const [removed, owners, rows] = [beingRemoved(members), ringMembers(members), atTurn(members, change)]
+  const names = owners.flatMap(({ uid, name }) => (removed.has(uid) ? name : []))
+  if (names.length === 0) return false
+  const [present, future] = [ringOf(rows, shape).owners, ringOf(rows, { ...shape, when: 'future' }).owners]
+  const holds = (list: readonly string[], n: number, name: string): boolean => list.slice(0, n).includes(name)
+  const gains = (n: number, name: string): boolean =>
+    future.some((list, at) => holds(list, n, name) && !holds(present[at]!, n, name))
+  // Further replicas are on the owners of the following partitions, so any change can move them.
+  return replicaCounts.some(n => (n > shape.replicas ? n < owners.length : names.some(name => gains(n, name))))
 }
 
 /** The command that removes a host. @param hostsNeeded the highest n of any bucket */

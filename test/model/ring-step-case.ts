@@ -37,6 +37,8 @@ export interface Given {
   readonly reads?: 'closing' | 'closed'
   readonly own?: Partial<OwnState>
   readonly n?: number
+  /** Only `n` by default. */
+  readonly replicaCounts?: readonly number[]
   /** `advance` by default. */
   readonly event?: RingEvent
 }
@@ -83,7 +85,8 @@ export function outcomeOf(given: Given): Outcome {
     founds: false,
     hasVotes: true,
     nowMs: 0,
-    replicaCounts: [n],
+    replicaCounts: given.replicaCounts ?? [n],
+    seating: { partitions: 8, replicas: n, placement: 'spread' as const },
     writeQuorums: new Map<number, string>(),
     isHealingPostponed: false
   }

@@ -181,7 +181,17 @@ table('leave', {
 })
 
 const weight = { 1: { nextWeight: 3, ticket: 2 } }
+/** Among five hosts, this moves a partition to host 2. */
+const lighter = { nextWeight: 0.25, ticket: 2 }
 const weightPlan: Plan = { ...plan, changes: [{ kind: 'weight', uid: 1, weight: 3 }] }
+const joinBeforeRemoval = { 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {}, 6: { ...joining, ticket: 2 } }
+table('join before a removal', {
+  'a bucket with a larger n may give keys to the dead host → the removal goes first': [
+    { at: 6, rows: joinBeforeRemoval, promised: [1, 3, 4, 5, 6], replicaCounts: [3, 4] },
+    { ...bound, leader: 'yielding', rows: { 6: { incarnation: 2, ticket: 4 } } }
+  ]
+})
+
 table('weight', {
   'a plan → announced': [
     { at: 1, rows: { 2: { plan: weightPlan } } },
@@ -190,6 +200,18 @@ table('weight', {
   'an owner has its data → it promises': [{ at: 2, rows: weight }, promises(2)],
   'all have promised → changed': [
     { at: 1, rows: weight, promised: all },
+    { ...bound, leader: 'ready', rows: { 1: { weight: 3, nextWeight: undefined, incarnation: 2 } } }
+  ],
+  'it gives partitions to a host whose removal comes later → taken back until that is over': [
+    { at: 1, rows: { 1: lighter, 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {} }, promised: [1, 3, 4, 5] },
+    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
+  ],
+  'it gives partitions to a host that this one is removing → taken back too': [
+    { at: 1, rows: { 1: { ...deathOf2('remove'), ...lighter }, 2: down, 5: {} }, promised: [1, 3, 4, 5] },
+    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
+  ],
+  'it gives nothing to a host whose removal comes later → changed': [
+    { at: 1, rows: { ...weight, 2: down, 3: { ...deathOf2('remove'), ticket: 3 } }, promised: [1, 3, 4] },
     { ...bound, leader: 'ready', rows: { 1: { weight: 3, nextWeight: undefined, incarnation: 2 } } }
   ],
   'the plan is paused → no end': [

@@ -1,7 +1,7 @@
 import { assert } from '../../assertion.ts'
 import { isGone, type Member } from '../../membership/membership.ts'
 import { membersIn } from '../../ring/datacenter.ts'
-import type { SeatingRules } from '../../ring/teams.ts'
+import type { RingOptions } from '../../ring/ring.ts'
 import { wireOfAll, wireOfJoinPromises, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../wire-version.ts'
 import { movingAt, type Viewpoint } from '../readiness.ts'
 import { arrivalOf, type Change, membershipEpoch, type Promised } from '../ring-change.ts'
@@ -36,7 +36,7 @@ export interface StepInput extends Viewpoint, Pick<RingOfTwoFacts, 'writeQuorums
   /** Each n that a bucket has. */
   readonly replicaCounts: readonly number[]
   /** Not set until this host knows its cluster. */
-  readonly seating?: SeatingRules | undefined
+  readonly seating?: RingOptions | undefined
   readonly isHealingPostponed: boolean
   /** Whether all data threads have stopped serving reads, as `own.closing` tells them to. */
   readonly isClosed: boolean

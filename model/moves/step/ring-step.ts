@@ -2,7 +2,7 @@ import { assert } from '../../assertion.ts'
 import { displacedOf, isGone, type Member, ringMembers, type RoomHold, withState } from '../../membership/membership.ts'
 import { otherDatacenters } from '../../ring/datacenter.ts'
 import { isListed, joinedGroupOf } from '../joint-join.ts'
-import { deathIn, isOwner } from '../lost-hosts.ts'
+import { deathIn, givesToRemoved, isOwner } from '../lost-hosts.ts'
 import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
 import {
   atTurn,
@@ -21,6 +21,7 @@ import {
   movingNow,
   promisedChange,
   promiseOf,
+  ranks,
   refusalOf
 } from '../ring-change.ts'
 import { whyNotTwo } from '../ring-of-two.ts'
@@ -110,6 +111,11 @@ export type LeaderPhase =
   | 'impossible'
   /** Promises are missing, or the plan is paused. */
   | 'collecting'
+  /**
+   * Its join or change of weight would give partitions to a dead host, whose removal comes later. If that host returned in between, it
+   * would own them without their data. So the removal goes first.
+   */
+  | 'yielding'
   /** It ends the change. If it dies after that, any host that has heard of the end spreads it. */
   | 'ready'
 
@@ -291,6 +297,9 @@ function actAsLeader(draft: Draft, phase: LeaderPhase, change: Change): void {
       return
     case 'overtaken':
       return restart(draft, change.kind)
+    case 'yielding':
+      // One row has one ticket, and this host may lead the removal too. The plan begins the change of weight again.
+      return change.kind === 'weight' ? cancel(draft, 'weight') : restart(draft, change.kind)
     case 'impossible': {
       const fields = { member: change.subject.name, uid: change.subject.uid, needed: draft.hostsNeeded }
       cancel(draft, change.kind)
@@ -312,7 +321,16 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
   if (leavesTooFew(draft, change)) return 'impossible'
   if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
   const oustsLiveHost = oustedBy(change, members).some(({ state }) => state !== 'down')
-  return oustsLiveHost || isToBeRefilled(draft.rows, input.dc) ? 'collecting' : 'ready'
+  if (oustsLiveHost || isToBeRefilled(draft.rows, input.dc)) return 'collecting'
+  return mustYield(draft, change) ? 'yielding' : 'ready'
+}
+
+/** A newcomer leads a removal only if no owner runs. It could not let that removal go first. */
+function mustYield({ self, members, input }: Draft, change: Change): boolean {
+  const { kind, rank } = change
+  const mayYield = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
+  if (!mayYield || input.seating === undefined || !comesBeforeRemoval(change, members)) return false
+  return givesToRemoved(change, members, input.seating, input.replicaCounts)
 }
 
 /** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */
@@ -343,13 +361,14 @@ function takeTurn(draft: Draft, change: Change | undefined): boolean {
   if (change === undefined || (change.kind === 'join' && !promisesJoins(draft))) return false
   // A newcomer has taken a new incarnation already, which starts its join over.
   if (own.mustRestart && change.kind !== 'join') return true
+  // A leaving host must not hand its partitions to a dead one.
   if (change.kind === 'leave' && comesBeforeRemoval(change, members)) return true
   const hasTurn = movingNow(members, undefined, input.hasVotes)?.subject === change.subject
   if (hasTurn) draft.remember({ ledTicket: change.ticket })
   return !hasTurn && !own.mustRestart && own.ledTicket === change.ticket
 }
 
-/** A leaving host must not hand its partitions to a dead one, so it lets that host's removal or replacement go first. */
+/** Whether a dead host's removal or replacement waits behind this change. A leave always lets that go first. */
 function comesBeforeRemoval(own: Change, members: readonly Member[]): boolean {
   const removed = beingRemoved(members)
   const changes = changesOf(members)

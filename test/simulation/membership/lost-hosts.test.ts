@@ -261,3 +261,25 @@ t.test('all hosts of a datacenter are put back, and then the other one is gone â
   t.equal(rig.removeDatacenter('h2', 'dc2'), '')
   rig.expectService(t, three)
 })
+
+for (const [kind, remover] of [
+  ['weight', 'h1'],
+  ['weight', 'h2'],
+  ['join', 'h1']
+] as const)
+  t.test(`I46: a ${kind} would give keys to a host that ${remover} removes meanwhile â†’ it ends after the removal`, async t => {
+    const rig = new LostHostsRig(3, 5)
+    rig.client.setBucket('wide', { n: kind === 'join' ? 4 : 3 })
+    rig.run(20_000)
+    const change = kind === 'join' ? { kind, host: rig.newcomer() } : { kind, host: 'h2', weight: 0.25 }
+    rig.cluster.kill('h4', true)
+    rig.commit('h1', change)
+    rig.run(downMs)
+    t.match(rig.remove(remover, 'h4'), /^removing/)
+    const members = () => rig.members(change.host)
+    const hasEnded = () =>
+      members().some(({ name, standing, weight }) => name === change.host && (kind === 'join' ? standing === 'up' : weight < 1))
+    t.ok(rig.cluster.simulation.runUntil(hasEnded, 90_000, 5))
+    t.notOk(members().some(({ name }) => name === 'h4'))
+    rig.expectService(t, rig.running)
+  })
