@@ -1,3 +1,4 @@
+import { floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
 import { keptFreeBytes, movableBytesOf } from '../../model/load/high-water.ts'
 import type { Machine } from '../cluster/simulated-cluster.ts'
 import type { Operator } from './operator.ts'
@@ -34,6 +35,8 @@ export class Disks {
   readonly movableBytes: number
   readonly #bytes: number
   readonly #operator: Operator
+  /** The room that each disk was left below its mark, and the size of its floors at that time. */
+  readonly #filled = new Map<string, { readonly floorBytes: number; readonly roomBytes: number }>()
 
   constructor(operator: Operator) {
     this.#operator = operator
@@ -52,6 +55,22 @@ export class Disks {
       const otherBytes = Math.round(this.#bytes - this.keptBytes - roomBytes - disk.dataBytes)
       disk.otherBytes = Math.max(0, otherBytes)
       site.cluster.resize(host, this.#bytes - Math.min(0, otherBytes))
+      if (roomBytes > 0) this.#filled.set(host, { floorBytes: floorBytesOf(disk), roomBytes })
+    }
+  }
+
+  /**
+   * The floors of earlier deletes grow by a few kilobytes, which can fill a disk this small. If they alone have taken a disk's room,
+   * other files give it back, with the margin after which a host accepts writes again.
+   */
+  makeUpForFloors(marginBytes: number): void {
+    const { site, ports } = this.#operator
+    for (const [host, { floorBytes, roomBytes }] of this.#filled) {
+      const { disk } = site.cluster.machine(host)
+      const grownBytes = floorBytesOf(disk) - floorBytes
+      if (grownBytes < roomBytes) continue
+      ports.say(`floors have taken ${grownBytes} bytes of the disk of ${host}, and other files make up for that`)
+      disk.otherBytes = Math.max(0, Math.round(disk.otherBytes - grownBytes - marginBytes))
     }
   }
 
@@ -61,6 +80,13 @@ export class Disks {
     ports.say(`the disks of ${hosts.join(', ')} are enlarged`)
     for (const host of hosts) site.cluster.resize(host, 100 * this.#bytes)
   }
+}
+
+function floorBytesOf(disk: Machine['disk']): number {
+  return disk
+    .partitions()
+    .flatMap(partition => [...disk.pairs(partition)!])
+    .reduce((sum, [key, record]) => sum + (key >= floorsStart && key < floorsEnd ? key.length + record.length : 0), 0)
 }
 
 function partitionBytesOf({ cluster, hosts }: Site): number[] {

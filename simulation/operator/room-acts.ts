@@ -116,6 +116,7 @@ class ShortMove {
     if (refusal === undefined) return false
     ports.say(`refused: ${refusal.message}`)
     if (refusal.code !== 'storage_full' || ignoresRoom) throw new DeadEnd(`${ready.text} is refused: ${refusal.message}`)
+    disks.makeUpForFloors(resumingShare * disks.keptBytes)
     site.wait(announceMs)
     const { isWritable } = await probe.probe()
     const after = await this.#outline()
