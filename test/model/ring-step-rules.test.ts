@@ -189,6 +189,15 @@ table('join before a removal', {
   'a bucket with a larger n may give keys to the dead host → the removal goes first': [
     { at: 6, rows: joinBeforeRemoval, promised: [1, 3, 4, 5, 6], replicaCounts: [3, 4] },
     { ...bound, leader: 'yielding', rows: { 6: { incarnation: 2, ticket: 4 } } }
+  ],
+  'the host is declared dead, but its removal has not begun → no end': [
+    {
+      at: 6,
+      rows: { ...joinBeforeRemoval, 3: { dead: [{ uid: 2, incarnation: 1, order: 'remove' }] } },
+      promised: [1, 3, 4, 5, 6],
+      replicaCounts: [3, 4]
+    },
+    { ...bound, leader: 'collecting' }
   ]
 })
 

@@ -109,7 +109,7 @@ export type LeaderPhase =
   | 'overtaken'
   /** Too few hosts would remain, because others have left, a bucket now has a higher n, or `healToTwo` no longer applies. */
   | 'impossible'
-  /** Promises are missing, or the plan is paused. */
+  /** Promises are missing, the plan is paused, or a dead host that would gain keys has to be out of the ring first. */
   | 'collecting'
   /**
    * Its join or change of weight would give partitions to a dead host, whose removal comes later. If that host returned in between, it
@@ -298,6 +298,7 @@ function actAsLeader(draft: Draft, phase: LeaderPhase, change: Change): void {
     case 'overtaken':
       return restart(draft, change.kind)
     case 'yielding':
+      draft.log('info', 'this change of the ring will start again once a dead host has been removed', { change: change.kind })
       // One row has one ticket, and this host may lead the removal too. The plan begins the change of weight again.
       return change.kind === 'weight' ? cancel(draft, 'weight') : restart(draft, change.kind)
     case 'impossible': {
@@ -322,15 +323,16 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
   if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
   const oustsLiveHost = oustedBy(change, members).some(({ state }) => state !== 'down')
   if (oustsLiveHost || isToBeRefilled(draft.rows, input.dc)) return 'collecting'
-  return mustYield(draft, change) ? 'yielding' : 'ready'
+  if (!awaitsRemoval(draft, change)) return 'ready'
+  // An earlier removal may be held up by a silent newcomer, and a planned replacement may not have begun yet.
+  return comesBeforeRemoval(change, members) ? 'yielding' : 'collecting'
 }
 
 /** A newcomer leads a removal only if no owner runs. It could not let that removal go first. */
-function mustYield({ self, members, input }: Draft, change: Change): boolean {
+function awaitsRemoval({ self, members, input }: Draft, change: Change): boolean {
   const { kind, rank } = change
-  const mayYield = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
-  if (!mayYield || input.seating === undefined || !comesBeforeRemoval(change, members)) return false
-  return givesToRemoved(change, members, input.seating, input.replicaCounts)
+  const mayWait = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
+  return mayWait && input.seating !== undefined && givesToRemoved(change, members, input.seating, input.replicaCounts)
 }
 
 /** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */
