@@ -199,8 +199,3 @@ export function strength(r: number, w: number, n: number, sloppy: boolean): 'str
 export function weakerOf(a: ReturnType<typeof strength>, b: ReturnType<typeof strength>): ReturnType<typeof strength> {
   return a === 'strong' || b === 'weak' ? b : a
 }
-
-/** For a bucket with `n` replicas, the owners of each partition that has all of them on the hosts in `away`. */
-export function strandedOf(owners: readonly (readonly string[])[], n: number, away: readonly string[]): (readonly string[])[] {
-  return owners.map(names => names.slice(0, n)).filter(names => names.length > 0 && names.every(name => away.includes(name)))
-}

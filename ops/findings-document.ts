@@ -49,7 +49,7 @@ const meanings: Readonly<Record<Code, string>> = {
   wire_version: 'the hosts’ releases have no protocol version in common',
   releases: 'the hosts run different releases, as during an [upgrade](upgrade.md)',
   bucket_unmet: 'a bucket’s reads or writes need more replicas than are up',
-  bucket_offline: 'a bucket has a lower `n` than the cluster, and all replicas of some of its keys are down',
+  bucket_offline: 'a bucket has a lower `n` than the cluster, and some of its keys have no replica that is up',
   bucket_replicas: 'a bucket’s `n` is above the number of hosts',
   bucket_resizing: 'a bucket’s `n` is changing',
   hints: 'hints (writes that a host stores for an unavailable owner) have not been delivered for a long time',

@@ -289,7 +289,8 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   }
   const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined
   if (acceptsLoss || (few === undefined && loss === undefined)) return undefined
-  const reasons = [few === undefined ? [] : `${few.detail} (start it with --replaces ${name})`, loss ?? []]
+  const warning = isOwner(subject, ringRowsOf(state)) ? warningIn(state) : undefined
+  const reasons = [few === undefined ? [] : `${few.detail} (start it with --replaces ${name})`, warning ?? []]
   const detail = `${reasons.flat().join('. ')}. To remove ${name} anyway, make sure that it stays shut down, and run carillon remove ${name} --accept-loss`
   return few === undefined ? fault('bad_request', detail) : { ...few, detail }
 }
@@ -328,7 +329,9 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
     // If a newcomer leads alone, the others report nothing before it has promised. They are named only if they are in trouble.
     const isAhead = own.subject.standing === 'joining' && moving.companions === undefined && late.includes(own.subject)
     const named = late.filter(each => !isAhead || each === own.subject || isDoubted(each.state) || lacksRoom(each))
-    const awaited = new Set([...named, ...missedIn(members).filter(member => member === own.by)])
+    // A change that has all its promises may be waiting for a removal, which any host that is down holds up.
+    const isHeld = late.length === 0 && beingRemoved(members).size > 0
+    const awaited = new Set([...named, ...missedIn(members).filter(member => isHeld || member === own.by)])
     // A departing host receives no data.
     const departing = own.kind === 'leave' ? own.subject : own.replaced
     return [...awaited].map(each =>

@@ -1,6 +1,6 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
-import { costOfRemoval, mayRemove, zoneCostOf } from '../../ops/cluster/host-remedies.ts'
+import { costOfRemoval, mayRemove, onlyCopiesText, zoneCostOf } from '../../ops/cluster/host-remedies.ts'
 import { successionOf } from '../../ops/cluster/host-states.ts'
 import type { HealingShown, PlanShown } from '../../ops/plans/plan.ts'
 import { healingWords, moveNotes, moveWaits } from '../model/plan-words.ts'
@@ -121,6 +121,7 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
 function RemoveButton({ host, cluster }: { readonly host: HostShown; readonly cluster: ClusterShown }) {
   const { name, partitions } = host
   const [cost, zoneCost] = [costOfRemoval(cluster, host), zoneCostOf(cluster, [name])]
+  const loss = onlyCopiesText(cluster, host)
   return (
     <ConfirmButton
       isDanger
@@ -137,6 +138,7 @@ function RemoveButton({ host, cluster }: { readonly host: HostShown; readonly cl
         The removed host must not be started again with its old data.
       </p>
       {cost !== undefined && <p class="failure">This {cost}. Make sure that the host stays off.</p>}
+      {loss !== undefined && <p class="failure">{visible(loss)}.</p>}
       {zoneCost !== undefined && <p class="failure">The removal {visible(zoneCost)}.</p>}
     </ConfirmButton>
   )

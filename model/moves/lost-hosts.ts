@@ -1,5 +1,5 @@
 import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
-import { quorumOf, strandedOf } from '../quorum.ts'
+import { quorumOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
 import { atTurn, beingRemoved, type Change, changesOf, declaredDead, decodeSeen } from './ring-change.ts'
 
@@ -39,7 +39,7 @@ export function lossOf(members: readonly Member[], shape: RingOptions): string |
   const down = downOwnersOf(members).map(({ name }) => name)
   if (down.length === 0) return undefined
   const { owners } = ringOf(members, shape)
-  const harmed = owners.filter(names => names.filter(name => down.includes(name)).length >= quorumOf(names.length))
+  const harmed = owners.filter(names => hasMostOn(names, down))
   if (harmed.length === 0) return undefined
   const empty = harmed.filter(names => names.every(name => down.includes(name))).length
   return (
@@ -60,13 +60,20 @@ export function lossWarningOf(
   const down = downOwnersOf(members).map(({ name }) => name)
   if (down.length === 0) return undefined
   const { owners } = ringOf(members, shape)
-  const n = Math.min(...replicaCounts)
-  const lost = n < shape.replicas ? strandedOf(owners, n, down).length : 0
-  const ofBuckets =
-    lost === 0
-      ? []
-      : `in buckets with n = ${n}, ${lost} of ${owners.length} partitions have no replica except on ${down.join(', ')}: their keys are lost, unless you restore a backup`
+  const ofBuckets = replicaCounts.flatMap(n => {
+    if (n >= shape.replicas) return []
+    const harmed = owners.filter(names => hasMostOn(names.slice(0, n), down)).length
+    const share = `in buckets with n = ${n}, ${harmed} of ${owners.length} partitions`
+    if (harmed === 0) return []
+    return quorumOf(n) === n
+      ? `${share} have no replica except on ${down.join(', ')}: without those disks, their keys are lost unless another datacenter or a backup has them`
+      : `${share} have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost`
+  })
   return [lossOf(members, shape) ?? [], ofBuckets].flat().join('; ') || undefined
+}
+
+function hasMostOn(owners: readonly string[], hosts: readonly string[]): boolean {
+  return owners.filter(name => hosts.includes(name)).length >= quorumOf(owners.length)
 }
 
 /**

@@ -48,12 +48,15 @@ function mayLoseWrites({ hosts }: Hosts, host: HostOutline): boolean {
   return down.length > 1 && down.some(each => isPlaceOf(host, each))
 }
 
-/** Whether the host owns partitions while a bucket keeps only one copy of each key. */
-export function hasOnlyCopies({ hosts, lowest_n: n }: Hosts, host: HostOutline): boolean {
-  return n === 1 && hosts.some(each => isPlaceOf(host, each))
+/**
+ * A sentence about the keys that only this host holds; undefined unless it owns partitions while a bucket has n = 1.
+ * @param called replaces the host's name
+ */
+export function onlyCopiesText({ hosts, lowest_n: n }: Hosts, host: HostOutline, called = host.name): string | undefined {
+  if (n !== 1 || !hosts.some(each => isPlaceOf(host, each))) return undefined
+  const unless = hosts.some(({ dc }) => dc !== host.dc) ? ', unless another datacenter has them' : ''
+  return `In buckets with n = 1, the keys on ${called} will be lost${unless}`
 }
-
-export const onlyCopiesCost = 'loses the keys that it holds in buckets with n = 1'
 
 /** Whether `owner` has partitions, and is the host itself or its former identity. */
 function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
@@ -62,12 +65,9 @@ function isPlaceOf(host: HostOutline, owner: HostOutline): boolean {
 
 /** What the operator has to accept to remove this host; undefined if the removal needs no confirmation. */
 export function costOfRemoval(cluster: Hosts, host: HostOutline): string | undefined {
-  const cost = mayLoseWrites(cluster, host)
-    ? 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
-    : mayRemove(cluster, host)
-      ? []
-      : 'leaves too few hosts to store every copy of each key'
-  return [hasOnlyCopies(cluster, host) ? onlyCopiesCost : [], cost].flat().join('. It also ') || undefined
+  if (mayLoseWrites(cluster, host))
+    return 'loses any writes stored only on the hosts that are down, and may release locks that are still held'
+  return mayRemove(cluster, host) ? undefined : 'leaves too few hosts to store every copy of each key'
 }
 
 /**

@@ -145,7 +145,7 @@ export const checkRows = {
     severity: 'problem',
     mayRefuse: true,
     cause: 'keys of these partitions may appear to be missing',
-    remedy: 'bring the hosts back. If you remove or replace them instead, these keys are lost'
+    remedy: 'bring the hosts back. If you remove or replace them instead, these keys are lost unless another datacenter has them'
   }),
   /** `lowering` is the bucket and the properties that fit the hosts, if it accepts them. */
   bucket_replicas: checkRow<{ adding: Way; lowering: string | undefined }>({

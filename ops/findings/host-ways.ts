@@ -4,14 +4,7 @@ import { groupedBy } from '../../model/grouping.ts'
 import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { wireOfSuccessors } from '../../model/wire-version.ts'
-import {
-  type ClusterOutline,
-  costOfRemoval,
-  hasOnlyCopies,
-  type HostOutline,
-  onlyCopiesCost,
-  zoneCostOf
-} from '../cluster/host-remedies.ts'
+import { type ClusterOutline, costOfRemoval, type HostOutline, onlyCopiesText, zoneCostOf } from '../cluster/host-remedies.ts'
 import { absentNames, hasStopped, isHeld, isSpare, successionOf } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
@@ -80,11 +73,12 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   if (host.partitions === 0) return []
   const absent = absentNames(cluster.hosts)
   const once = absent.length > 1 ? '; commit only once, after staging all replacements' : ''
+  const loss = lossCaveat(cluster, host, name)
   const changes = cluster.plan?.state === 'staged' ? cluster.plan.changes : []
   const staged = changes.find(change => change.replaces === host.name && change.is_dead === true)
   if (staged !== undefined && cluster.hosts.some(each => each.name === staged.host && each.state !== 'down')) {
     const others = changes.length > 1 ? ', and the other staged changes' : ''
-    return [way(`carry out its staged replacement by ${staged.host}${others}${once}`, 'carillon commit --wait')]
+    return [way(`carry out its staged replacement by ${staged.host}${others}${once}${loss}`, 'carillon commit --wait')]
   }
   // While the host that keeps a plan is down, nothing can be staged or aborted. A successor needs neither.
   const isPlanLocked = cluster.plan?.keeper === host.name
@@ -94,12 +88,11 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   // The plan's successor is gone too, so the plan cannot be completed.
   const abort = staged === undefined ? [] : ['carillon abort']
-  const isLossy = hasOnlyCopies(cluster, host)
-  const caveat = `${once}${isLossy ? `. This ${onlyCopiesCost}` : ''}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
+  const caveat = `${once}${loss}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
   const isNamed = knowsSuccessors(cluster)
   // If writes may be lost, a successor does not begin by itself.
-  const needsPlan = absent.length > 1 || isLossy || !isNamed
+  const needsPlan = absent.length > 1 || loss !== '' || !isNamed
   const start = hostCommand(cluster, { name: successor, zone, dc: host.dc, ...(isNamed && { replaces: name }) }, needsPlan)
   const text = `replace it with a new host${setUpText(cluster, 'recovery.md#replace-a-host')}`
   if (needsPlan) return [way(`${text}. Run the other commands once that host has started${caveat}`, ...abort, start, ...commands)]
@@ -115,6 +108,11 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
       start
     )
   ]
+}
+
+function lossCaveat(cluster: ClusterOutline, host: HostOutline, called: string): string {
+  const text = onlyCopiesText(cluster, host, called)
+  return text === undefined ? '' : `. ${text}`
 }
 
 /** Whether the operator has a release with the setting `replaces`. Such a successor also works beside older hosts. */
@@ -140,13 +138,13 @@ function removingWays(cluster: ClusterOutline, host: HostOutline, { name, zone }
   const zoneCost = zoneCostOf(cluster, [host.name], zone === host.zone ? undefined : 'its zone')
   const ofZones = (start: string): string => (zoneCost === undefined ? '' : `. ${start} ${zoneCost}`)
   if (cost !== undefined) {
-    const text = `make sure that it stays shut down, and continue without it, which ${cost}${ofZones('It also')}`
+    const text = `make sure that it stays shut down, and continue without it, which ${cost}${ofZones('It also')}${lossCaveat(cluster, host, name)}`
     return [way(text, `carillon remove ${name} --accept-loss${wait}`)]
   }
   if (host.partitions === 0) return [way('remove it', `carillon remove ${name}${wait}`)]
   // The cluster refuses to copy more data to disks that are full.
   if (cluster.health?.reasons.some(({ code }) => code === 'no_room') === true) return []
-  const text = `let the other hosts take over its data, if they have enough disk space${ofZones('This')}`
+  const text = `let the other hosts take over its data, if they have enough disk space${ofZones('This')}${lossCaveat(cluster, host, name)}`
   return [way(text, `carillon remove ${name}${wait}`)]
 }
 

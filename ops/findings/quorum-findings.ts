@@ -1,5 +1,5 @@
 import { counted } from '../../api/wording.ts'
-import { quorumOf, strandedOf } from '../../model/quorum.ts'
+import { quorumOf } from '../../model/quorum.ts'
 import type { Way } from '../../model/remedy.ts'
 import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
@@ -57,7 +57,9 @@ function strandedFindings(
   away: readonly string[]
 ): Finding[] {
   const copies = Math.min(n, ...(resizing?.from ?? []))
-  const stranded = copies < ring.replicas ? strandedOf(ring.owners, copies, away) : []
+  if (copies >= ring.replicas) return []
+  const lists = ring.owners.map(names => names.slice(0, copies))
+  const stranded = lists.filter(names => names.length > 0 && names.every(name => away.includes(name)))
   if (stranded.length === 0) return []
   const what = `bucket ${bucket}: with n = ${copies}, no replica is up for ${stranded.length} of ${counted(ring.owners.length, 'partition')}`
   return found('bucket_offline', { what, away: away.filter(name => stranded.some(names => names.includes(name))) })

@@ -313,8 +313,8 @@ t.test(
     t.strictSame(offline(double, { a: down, b: down }), ['bucket orders: with n = 2, no replica is up for 2 of 4 partitions'])
 
     const { remedy } = findingsWith(single, { a: down }).find(({ code }) => code === 'host_away')!
-    t.match(remedy, /This loses the keys that it holds in buckets with n = 1: .*carillon replace a /)
-    t.match(remedy, /which loses the keys that it holds in buckets with n = 1: carillon remove a --accept-loss --wait$/)
+    t.match(remedy, /In buckets with n = 1, the keys on a will be lost: .*carillon replace a /)
+    t.match(remedy, /In buckets with n = 1, the keys on a will be lost: carillon remove a --wait$/)
     t.notMatch(remedy, /automatically/)
   }
 )

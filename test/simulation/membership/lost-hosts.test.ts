@@ -44,7 +44,7 @@ t.test(
       const reply = rig.remove('h1', 'h4')
       t.match(reply, /^removing/)
       t.equal(
-        /in buckets with n = 1, 2 of 8 partitions have no replica except on h4: their keys are lost/.test(reply),
+        /in buckets with n = 1, 2 of 8 partitions have no replica except on h4: .*keys are lost/.test(reply),
         n === 1,
         reply
       )
@@ -283,3 +283,21 @@ for (const [kind, remover] of [
     t.notOk(members().some(({ name }) => name === 'h4'))
     rig.expectService(t, rig.running)
   })
+
+t.test('I46: a dead newcomer holds up a removal → a join that would give keys to the dead owner waits, and says why', async t => {
+  const rig = new LostHostsRig(3, 5)
+  rig.client.setBucket('wide', { n: 4 })
+  rig.run(20_000)
+  const [silent, live] = [rig.newcomer(), rig.newcomer()]
+  rig.commit('h1', { kind: 'join', host: silent }, { kind: 'join', host: live })
+  rig.run(700)
+  rig.plan('h1', { what: 'pause' })
+  rig.lose(silent, 'h4')
+  t.match(rig.remove('h1', 'h4'), /^removing/)
+  rig.plan('h1', { what: 'resume' })
+  rig.run(60_000)
+  t.equal(rig.members(live).find(({ name }) => name === live)?.standing, 'joining')
+  t.match(rig.plan('h1', { what: 'tell' }), `${silent} is down`)
+  rig.removeAsTold('h1', silent)
+  rig.expectService(t, ['h1', 'h2', 'h3', 'h5', live])
+})
