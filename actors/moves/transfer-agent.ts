@@ -15,7 +15,7 @@ import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { askForMachine, type HostReply } from '../membership/host-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { bucketsWithJobs, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
-import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy, shrinksLists } from '../ring/gained-partitions.ts'
+import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy, onlyCompares } from '../ring/gained-partitions.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -270,7 +270,7 @@ function plan(state: TransferState, context: TransferContext): void {
     state.copied.clear()
     state.budget.begin(context.now())
   }
-  state.room.begin(shrinksLists(view, table))
+  state.room.begin(onlyCompares(view, table, self))
   state.smallPages = 0
   state.checks.drop(context)
   state.lists.drop()

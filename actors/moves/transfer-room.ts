@@ -14,8 +14,8 @@ export const divisionWaitMsMax = 60_000
 /**
  * Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops.
  *
- * If the lists of owners shrink, the hosts that stay have the data already, and fetch only what differs. Their disks may be full
- * because nothing is erased until that change has ended. So they go on beyond the limit, a page at a time, while that adds little.
+ * In some changes, a host already owns all that it fetches, and receives only what differs. Its disk may be full because nothing
+ * is erased until that change has ended. So it goes on beyond the limit, a page at a time, while that adds little.
  */
 export class TransferRoom {
   readonly #highWater: number | undefined

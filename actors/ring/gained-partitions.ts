@@ -1,6 +1,6 @@
 import { decodeSeen } from '../../model/moves/ring-change.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { wireOfAll, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfDeadHeirs, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
 import { type BucketTable, highestN, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
 import { hostsOfAll, type HostView, isMoving, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
@@ -12,13 +12,21 @@ import { hostsOfAll, type HostView, isMoving, isReachable, ownersOf, preferenceO
  * of a directory may be all that is left.
  * @param gainer index into `view.hosts`
  * @param n number of replicas
- * @returns empty if the host does not gain the partition
+ * @returns empty if the host has nothing to fetch
  */
 export function sourcesOf(view: RingView, partition: number, gainer: number, n: number): readonly HostView[] {
   const present = preferenceOf(view.owners, partition, n)
   const future = preferenceOf(view.future, partition, n)
+  if (!future.includes(gainer)) return []
   // If the list shrinks, so does its quorum. The owners that stay then fetch from each other.
-  if (!future.includes(gainer) || (present.includes(gainer) && future.length >= present.length)) return []
+  if (!present.includes(gainer) || future.length < present.length) return holdersOf(view, present, future, gainer)
+  // They also do so if a dead host gains the partition, because it may return and count in quorums without having fetched anything.
+  if (!future.some(index => view.hosts[index]?.isRemoving === true && !present.includes(index))) return []
+  return holdersOf(view, present, future, gainer).filter(host => wireOfAll([host, view.hosts[gainer]!]) >= wireOfDeadHeirs)
+}
+
+/** The hosts that together have every write that `gainer` may lack. */
+function holdersOf(view: RingView, present: readonly number[], future: readonly number[], gainer: number): readonly HostView[] {
   const hostsOf = (indices: readonly number[]) => indices.flatMap(index => view.hosts[index] ?? [])
   const displaced = hostsOf(present.filter(index => !future.includes(index)))
   const areSound = displaced.length > 0 && !displaced.some(isLost)
@@ -31,10 +39,13 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
   return [...sound, ...successors.filter(host => wireOfAll([host, ...hostsOf([gainer])]) >= wireOfRecovery)]
 }
 
-/** Whether fewer hosts remain than the highest n. Each of them then owns every partition already. */
-export function shrinksLists({ owners, future, replicas }: RingView, table: BucketTable): boolean {
-  const n = highestN(table, replicas)
-  return preferenceOf(future, 0, n).length < preferenceOf(owners, 0, n).length
+/** Whether `self` already owns all that it fetches. That is always so if fewer hosts remain than the highest n. */
+export function onlyCompares({ owners, future, replicas }: RingView, table: BucketTable, self: number): boolean {
+  const highest = highestN(table, replicas)
+  if (preferenceOf(future, 0, highest).length < preferenceOf(owners, 0, highest).length) return true
+  const gains = (partition: number, n: number): boolean =>
+    preferenceOf(future, partition, n).includes(self) && !preferenceOf(owners, partition, n).includes(self)
+  return !replicaCountsIn(table, replicas).some(n => owners.some((_, partition) => gains(partition, n)))
 }
 
 /** Whether the host's data is lost, so that nothing can be read from it. */

@@ -301,3 +301,27 @@ t.test('I46: a dead newcomer holds up a removal → a join that would give keys 
   rig.removeAsTold('h1', silent)
   rig.expectService(t, ['h1', 'h2', 'h3', 'h5', live])
 })
+
+t.test('I46: a removal gives a key to a second dead host, which returns → every quorum has the value', async t => {
+  const rig = new LostHostsRig(3, 5)
+  const key = keyOfText('voted', 'late')
+  const ownersWithout = (gone: string) =>
+    ringOf(
+      rig.members('h1').filter(({ name }) => name !== gone),
+      { partitions, replicas: 3, placement: 'teams' }
+    ).owners[partitionOf(positionOf(key), partitions)]!
+  const [removed, holder, behind] = ownersWithout('') as [string, string, string]
+  const heir = ownersWithout(removed).find(name => name !== holder && name !== behind)!
+  rig.lose(behind)
+  t.equal(rig.client.put(removed, key, 'v', undefined, { sloppy: false })?.kind, 'written')
+  rig.lose(removed, heir)
+  rig.cluster.start(behind)
+  rig.run(downMs)
+  for (const name of [removed, heir]) t.match(rig.removeAsTold(holder, name), /^removing/)
+  t.ok(rig.cluster.simulation.runUntil(() => rig.members(holder).every(({ name }) => name !== removed), 60_000, 1))
+  rig.cluster.start(heir)
+  t.ok(rig.settles())
+  t.ok(rig.running.includes(heir))
+  rig.lose(holder)
+  t.same(rig.client.values(behind, key, { sloppy: false }), ['v'])
+})
