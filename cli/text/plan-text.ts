@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { bytesText, counted, percentOf, printable, durationText } from '../../api/wording.ts'
 import { matesText } from '../../ops/cluster/mates-text.ts'
+import { answered } from '../../ops/host-questions.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
 import { lackOfRoomText } from '../../ops/plans/room-text.ts'
@@ -64,7 +65,8 @@ export function definePlanOrder(
   addAdminOptions(command.description(description)).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       if (what !== 'abort') return printBrief(terminal, flags, cluster, await orderPlan(cluster, what, {}, flags.timeout))
-      const changes = (await briefPlan(cluster, flags.timeout))?.changes ?? []
+      // The plan is read only for the warnings, so the abort is sent even if that fails.
+      const changes = (await answered(briefPlan(cluster, flags.timeout)))?.changes ?? []
       const plan = await orderPlan(cluster, what, {}, flags.timeout)
       for (const change of changes.filter(({ stands }) => stands === 'ending' || stands === 'done'))
         await terminal.errors.write(`warning: "${changeText(change)}" has already taken effect, and is not undone\n`)

@@ -1,5 +1,7 @@
 // test: gate
 import t from 'tap'
+import { errorOf } from '../../api/requests/errors.ts'
+import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { Site } from '../../simulation/operator/site.ts'
 import { fits, rejectsWith } from '../patterns.ts'
@@ -100,4 +102,16 @@ t.test('carillon abort: a host has already left the ring → a warning says that
   const stands = async () => (await rig.admin('h1', 'plan', { brief: true })).plan?.changes[0]?.stands
   for (let ms = 0; ms < 60_000 && (await stands()) !== 'ending'; ms += 10) rig.wait(10)
   t.equal((await rig.carillon('abort')).err, 'warning: "leave h4" has already taken effect, and is not undone\n')
+})
+
+t.test('carillon abort: the plan cannot be read first → it is aborted anyway', async t => {
+  const { site, leave, staged } = sixHosts()
+  await leave('h4')
+  t.same(await staged(), ['h4'])
+  const admin = async (name: 'plan' | 'plan.abort') => {
+    if (name === 'plan') throw errorOf(fault('timeout', 'no answer'))
+    return site.admin('h1', name, {})
+  }
+  t.equal(await run(new TestTerminal(Object.assign(new TestCluster(), { admin })), 'abort'), 0)
+  t.equal(await staged(), undefined)
 })
