@@ -196,9 +196,9 @@ export class Operator {
     await this.verifyKeys(after)
   }
 
-  async verifyKeys(after: string): Promise<void> {
+  async verifyKeys(after: string, keys: readonly Key[] = [...this.keys]): Promise<void> {
     const wrong = new Map<Key, string>()
-    for (const [key, versions] of await this.#readAll([...this.keys])) {
+    for (const [key, versions] of await this.#readAll(keys)) {
       const values = versions.flatMap(valuesOf)
       const text = this.expected.mismatch(key, values) ?? this.#changedExpiry(key, versions)
       if (text !== undefined) wrong.set(key, text)

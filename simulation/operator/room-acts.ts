@@ -1,5 +1,7 @@
 import { entryOf } from '../../actors/ring/bucket-table.ts'
 import { participantsOf } from '../../actors/ring/participants.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
+import { quorumOf } from '../../model/quorum.ts'
 import type { HealthReason } from '../../ops/findings/health-table.ts'
 import { type Act, type Move, moves, pick, type Remedy, type Shortage, shortages, shuffled } from './act.ts'
 import { noticeMs } from './bucket-acts.ts'
@@ -195,10 +197,20 @@ class ShortMove {
       const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0 && !(needsRoom && reason.code === 'no_room'))
       return lacking[0]?.detail ?? (isWritable || needsRoom ? [] : 'writes are refused')
     })
-    await operator.verifyKeys(`taking back ${ready.text}`)
+    await operator.verifyKeys(`taking back ${ready.text}`, hasDeadOwner ? await this.#keysWithSpareReplica() : undefined)
     disks.enlarge(site.running)
     site.wait(announceMs)
     await insist(site, ready.text, () => ready.begin!(false))
+  }
+
+  /** The keys that still have a quorum while one owner is dead. The others are verified after the move. */
+  async #keysWithSpareReplica(): Promise<Key[]> {
+    const { operator, at } = this.#parts
+    const { view, table } = await operator.site.describe(at)
+    return [...operator.keys].filter(key => {
+      const n = entryOf(table, bucketOf(key))?.properties.n ?? view.replicas
+      return quorumOf(n) < n
+    })
   }
 
   async #deleteBallast(): Promise<void> {
