@@ -9,7 +9,7 @@ import { type Act, pick, shuffled } from './act.ts'
 import { noticeMs } from './bucket-acts.ts'
 import { Expected, without } from './expected.ts'
 import { type Operator, ownBuckets, type Snapshots } from './operator.ts'
-import { insist, WayBack } from './way-back.ts'
+import { insist, patienceMs, WayBack } from './way-back.ts'
 
 /** A younger snapshot cannot be told from a crash. */
 const snapshotAgeMs = 12_000
@@ -105,7 +105,11 @@ export async function loseHosts(operator: Operator): Promise<void> {
 /** Kills hosts for good, and waits until `at` considers them down. */
 export async function loseMachines(operator: Operator, at: string, gone: readonly string[]): Promise<void> {
   const { site, ports } = operator
-  for (const key of await keysOnlyAt(operator, gone)) operator.expected.lose(key)
+  const doomed = new Set(await keysOnlyAt(operator, gone))
+  // A former owner that still had a copy would hand it over at some later time, after the model had accepted the loss.
+  const hasStrays = (): boolean => site.records(without(site.hosts, gone)).some(([key]) => doomed.has(key))
+  if (hasStrays()) site.cluster.simulation.runUntil(() => !hasStrays(), patienceMs, 1_000)
+  for (const key of doomed) operator.expected.lose(key)
   operator.snapshots = undefined
   operator.hasForgotten = true
   ports.say(`gone for good: ${gone.join(', ')}`)

@@ -118,8 +118,8 @@ export class Site {
   }
 
   /** All keys and records on the hosts' disks. */
-  records(): (readonly [Key, Uint8Array])[] {
-    const disks = this.hosts.map(name => this.cluster.machine(name).disk)
+  records(hosts: readonly string[] = this.hosts): (readonly [Key, Uint8Array])[] {
+    const disks = hosts.map(name => this.cluster.machine(name).disk)
     return disks.flatMap(disk => disk.partitions().flatMap(partition => [...(disk.pairs(partition) ?? [])]))
   }
 
