@@ -28,7 +28,7 @@ export interface WireRange {
  * Rows also say whether their hosts may heal to two, and a listing may limit the rounds of a page.
  * 24: the stamps of a busy last-write-wins key rise in fine steps, and plain numbers can be incremented.
  * The replacement of a dead host overtakes other changes of the ring, and rows say what a successor waits for.
- * Owners compare their replicas before a dead host gains their partition.
+ * A transfer has further sources if a dead host gains the partition, or may have gained it.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 24 })
 
@@ -154,7 +154,7 @@ export const wireOfCounts = 24
 /** First version in which the replacement of a dead host overtakes other changes, and a successor's row says what it waits for. */
 export const wireOfSuccessors = 24
 
-/** First version in which the owners of a partition compare their replicas before a dead host gains that partition. */
+/** First version in which a transfer has further sources if a dead host gains the partition, or may have gained it. */
 export const wireOfDeadHeirs = 24
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/

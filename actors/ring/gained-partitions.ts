@@ -22,7 +22,7 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
   if (!present.includes(gainer) || future.length < present.length) return holdersOf(view, present, future, gainer)
   // They also do so if a dead host gains the partition, because it may return and count in quorums without having fetched anything.
   if (!future.some(index => view.hosts[index]?.isRemoving === true && !present.includes(index))) return []
-  return holdersOf(view, present, future, gainer).filter(host => wireOfAll([host, view.hosts[gainer]!]) >= wireOfDeadHeirs)
+  return sharingWire(wireOfDeadHeirs, holdersOf(view, present, future, gainer), view.hosts[gainer]!)
 }
 
 /** The hosts that together have every write that `gainer` may lack. */
@@ -35,8 +35,23 @@ function holdersOf(view: RingView, present: readonly number[], future: readonly 
   if (!hasLostMost(hostsOf(present))) return sound
   const uids = hostsOf(present).map(({ successor }) => successor)
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
-  // Both sides of a transfer have to agree on what they compare.
-  return [...sound, ...successors.filter(host => wireOfAll([host, ...hostsOf([gainer])]) >= wireOfRecovery)]
+  // If all owners are dead, they may have gained the partition after their death. Its earlier owners then still have the records.
+  const areAllDead = hostsOf(present).every(({ isRemoving }) => isRemoving)
+  const others = view.hosts.filter((host, index) => areAllDead && index !== gainer && mayHoldStrays(host))
+  return [
+    ...sound,
+    ...sharingWire(wireOfRecovery, successors, view.hosts[gainer]!),
+    ...sharingWire(wireOfDeadHeirs, others, view.hosts[gainer]!)
+  ]
+}
+
+function mayHoldStrays(host: HostView): boolean {
+  return (host.standing === 'up' || host.standing === 'leaving') && !isLost(host)
+}
+
+/** Both sides of a transfer have to agree on what they compare. */
+function sharingWire(wire: number, sources: readonly HostView[], gainer: HostView): readonly HostView[] {
+  return sources.filter(source => wireOfAll([source, gainer]) >= wire)
 }
 
 /** Whether `self` already owns all that it fetches. That is always so if fewer hosts remain than the highest n. */

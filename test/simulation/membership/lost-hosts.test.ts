@@ -325,3 +325,22 @@ t.test('I46: a removal gives a key to a second dead host, which returns → ever
   rig.lose(holder)
   t.same(rig.client.values(behind, key, { sloppy: false }), ['v'])
 })
+
+t.test('n = 1, and two removals move a key of a running host by way of a dead one → it is readable at once', async t => {
+  const rig = new LostHostsRig(1, 5)
+  rig.client.setBucket('single', { n: 1 }, 10_000)
+  const singles = Array.from({ length: 40 }, (_, index) => keyOfText('single', `k${index}`))
+  for (const key of singles) rig.client.put('h1', key, 'v')
+  const ownerWithout = (key: Key, gone: readonly string[]) =>
+    ringOf(
+      rig.members('h3').filter(({ name }) => !gone.includes(name)),
+      { partitions, replicas: 3, placement: 'teams' }
+    ).owners[partitionOf(positionOf(key), partitions)]![0]
+  const dead = ['h1', 'h4']
+  const moved = singles.filter(key => [[], ['h1'], dead].map(gone => ownerWithout(key, gone)).join() === 'h5,h4,h3')
+  rig.lose(...dead)
+  for (const name of dead) t.match(rig.removeAsTold('h3', name), /^removing/)
+  const areGone = () => rig.running.every(host => rig.members(host).every(({ name }) => !dead.includes(name)))
+  t.ok(rig.cluster.simulation.runUntil(areGone, 60_000, 5))
+  t.same([...new Set(moved.map(key => rig.client.values('h3', key, { sloppy: false })?.join()))], ['v'])
+})
