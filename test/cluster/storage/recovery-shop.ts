@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { until } from '../../../bench/targets/waiting.ts'
 import { connect } from '../../../api/client/client.ts'
+import { StoreError } from '../../../api/requests/errors.ts'
 import { ask } from '../cluster-rig.ts'
 import { type RecoverySite, stepMsMax } from './recovery-site.ts'
 
@@ -55,7 +56,7 @@ export class Shop {
       for (let at = 0; at < keysPerRound; at++) await this.#write(store, name, `k${round}-${at}`, `new ${round}-${at}`, at)
       const [oldest, next] = Object.keys(this.model[name])
       await this.#write(store, name, oldest!, `changed ${round}`, round)
-      await store.bucket(name).delete(next!)
+      await surely(name, () => store.bucket(name).delete(next!))
       delete this.model[name][next!]
     }
     await withStore(this.#site, store => Promise.all(buckets.map(name => workOn(store, name))))
@@ -72,11 +73,11 @@ export class Shop {
       entries[key] = { values: [...before, value].sort() }
     } else if (name === 'sessions' || variant % 3 === 2) {
       const expiresMs = roundedExpiry(Date.now() + (variant + 1) * 3_600_000)
-      await bucket.set(key, value, { ttl: Math.round((expiresMs - Date.now()) / 1_000) })
+      await surely(name, () => bucket.set(key, value, { ttl: Math.round((expiresMs - Date.now()) / 1_000) }))
       entries[key] = { values: [value], expiresMs }
     } else {
       const siblings = name === 'orders' && variant % 3 === 1 ? [`sibling of ${value}`] : []
-      await bucket.set(key, value)
+      await surely(name, () => bucket.set(key, value))
       for (const sibling of siblings) await bucket.put(key, sibling)
       entries[key] = { values: [value, ...siblings] }
     }
@@ -115,6 +116,17 @@ export class Shop {
       }
     })
     t.strictSame(found, expected, 'all data equals the model')
+  }
+}
+
+/** In a consistent bucket, a write whose key moves to other hosts can have an unknown outcome. It is then repeated once. */
+async function surely(name: BucketName, write: () => Promise<unknown>): Promise<void> {
+  try {
+    await write()
+  } catch (error) {
+    const isUnknown = error instanceof StoreError && error.code === 'unavailable' && error.fault.outcome === 'indeterminate'
+    if (types[name] !== 'consistent' || !isUnknown) throw error
+    await write()
   }
 }
 
