@@ -66,7 +66,7 @@ export function lossWarningOf(
     const share = `in buckets with n = ${n}, ${harmed} of ${owners.length} partitions`
     if (harmed === 0) return []
     return quorumOf(n) === n
-      ? `${share} have no replica except on ${down.join(', ')}: without those disks, their keys are lost unless another datacenter or a backup has them`
+      ? `${share} are stored only on ${down.join(', ')}: the keys in those partitions are lost unless another datacenter or a backup has them`
       : `${share} have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost`
   })
   return [lossOf(members, shape) ?? [], ofBuckets].flat().join('; ') || undefined
@@ -77,10 +77,10 @@ function hasMostOn(owners: readonly string[], hosts: readonly string[]): boolean
 }
 
 /**
- * Whether a change may give a host that is being removed keys that it does not hold yet.
+ * Whether a change gives keys to hosts that are being removed, so that they could form a quorum for them without any other host.
  * @param replicaCounts all values of n that any bucket uses
  */
-export function givesToRemoved(
+export function givesQuorumToRemoved(
   change: Change,
   members: readonly Member[],
   shape: RingOptions,
@@ -90,11 +90,9 @@ export function givesToRemoved(
   const names = owners.flatMap(({ uid, name }) => (removed.has(uid) ? name : []))
   if (names.length === 0) return false
   const [present, future] = [ringOf(rows, shape).owners, ringOf(rows, { ...shape, when: 'future' }).owners]
-  const holds = (list: readonly string[], n: number, name: string): boolean => list.slice(0, n).includes(name)
-  const gains = (n: number, name: string): boolean =>
-    future.some((list, at) => holds(list, n, name) && !holds(present[at]!, n, name))
-  // Further replicas are on the owners of the following partitions, so any change can move them.
-  return replicaCounts.some(n => (n > shape.replicas ? n < owners.length : names.some(name => gains(n, name))))
+  const isEndangered = (before: readonly string[], after: readonly string[]): boolean =>
+    hasMostOn(after, names) && names.some(name => after.includes(name) && !before.includes(name))
+  return replicaCounts.some(n => future.some((list, at) => isEndangered(present[at]!.slice(0, n), list.slice(0, n))))
 }
 
 /** The command that removes a host. @param hostsNeeded the highest n of any bucket */

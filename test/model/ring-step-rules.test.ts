@@ -181,21 +181,23 @@ table('leave', {
 })
 
 const weight = { 1: { nextWeight: 3, ticket: 2 } }
-/** Among five hosts, this moves a partition to host 2. */
+/** Among five hosts, this makes host 2 the first owner of a partition. */
 const lighter = { nextWeight: 0.25, ticket: 2 }
 const weightPlan: Plan = { ...plan, changes: [{ kind: 'weight', uid: 1, weight: 3 }] }
-const joinBeforeRemoval = { 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {}, 6: { ...joining, ticket: 2 } }
+/** This join makes host 2 the first owner of a partition. */
+const joinBeforeRemoval = { 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: { ...joining, ticket: 2 } }
+const withSingles = { replicaCounts: [3, 1] }
 table('join before a removal', {
-  'a bucket with a larger n may give keys to the dead host → the removal goes first': [
-    { at: 6, rows: joinBeforeRemoval, promised: [1, 3, 4, 5, 6], replicaCounts: [3, 4] },
-    { ...bound, leader: 'yielding', rows: { 6: { incarnation: 2, ticket: 4 } } }
+  'it gives keys with n = 1 to the dead host → the removal goes first': [
+    { at: 5, rows: joinBeforeRemoval, promised: [1, 3, 4, 5], ...withSingles },
+    { ...bound, leader: 'yielding', rows: { 5: { incarnation: 2, ticket: 4 } } }
   ],
   'the host is declared dead, but its removal has not begun → no end': [
     {
-      at: 6,
+      at: 5,
       rows: { ...joinBeforeRemoval, 3: { dead: [{ uid: 2, incarnation: 1, order: 'remove' }] } },
-      promised: [1, 3, 4, 5, 6],
-      replicaCounts: [3, 4]
+      promised: [1, 3, 4, 5],
+      ...withSingles
     },
     { ...bound, leader: 'collecting' }
   ]
@@ -211,17 +213,22 @@ table('weight', {
     { at: 1, rows: weight, promised: all },
     { ...bound, leader: 'ready', rows: { 1: { weight: 3, nextWeight: undefined, incarnation: 2 } } }
   ],
-  'it gives partitions to a host whose removal comes later → taken back until that is over': [
+  'it gives keys with n = 1 to a host whose removal comes later → taken back until that is over': [
+    {
+      at: 1,
+      rows: { 1: lighter, 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {} },
+      promised: [1, 3, 4, 5],
+      ...withSingles
+    },
+    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
+  ],
+  'it gives them to a host that this one is removing → taken back too': [
+    { at: 1, rows: { 1: { ...deathOf2('remove'), ...lighter }, 2: down, 5: {} }, promised: [1, 3, 4, 5], ...withSingles },
+    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
+  ],
+  'it gives one of three replicas to a host whose removal comes later → changed': [
     { at: 1, rows: { 1: lighter, 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {} }, promised: [1, 3, 4, 5] },
-    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
-  ],
-  'it gives partitions to a host that this one is removing → taken back too': [
-    { at: 1, rows: { 1: { ...deathOf2('remove'), ...lighter }, 2: down, 5: {} }, promised: [1, 3, 4, 5] },
-    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
-  ],
-  'it gives nothing to a host whose removal comes later → changed': [
-    { at: 1, rows: { ...weight, 2: down, 3: { ...deathOf2('remove'), ticket: 3 } }, promised: [1, 3, 4] },
-    { ...bound, leader: 'ready', rows: { 1: { weight: 3, nextWeight: undefined, incarnation: 2 } } }
+    { ...bound, leader: 'ready', rows: { 1: { weight: 0.25, nextWeight: undefined, incarnation: 2 } } }
   ],
   'the plan is paused → no end': [
     { at: 1, rows: { 1: { ...weight[1], planned: 2 }, 2: { plan: { ...weightPlan, isPaused: true } } }, promised: all },

@@ -2,7 +2,7 @@ import { assert } from '../../assertion.ts'
 import { displacedOf, isGone, type Member, ringMembers, type RoomHold, withState } from '../../membership/membership.ts'
 import { otherDatacenters } from '../../ring/datacenter.ts'
 import { isListed, joinedGroupOf } from '../joint-join.ts'
-import { deathIn, givesToRemoved, isOwner } from '../lost-hosts.ts'
+import { deathIn, givesQuorumToRemoved, isOwner } from '../lost-hosts.ts'
 import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
 import {
   atTurn,
@@ -109,11 +109,11 @@ export type LeaderPhase =
   | 'overtaken'
   /** Too few hosts would remain, because others have left, a bucket now has a higher n, or `healToTwo` no longer applies. */
   | 'impossible'
-  /** Promises are missing, the plan is paused, or a dead host that would gain keys has to be out of the ring first. */
+  /** Promises are missing, the plan is paused, or a dead host that would gain a quorum has to be out of the ring first. */
   | 'collecting'
   /**
-   * Its join or change of weight would give partitions to a dead host, whose removal comes later. If that host returned in between, it
-   * would own them without their data. So the removal goes first.
+   * Its join or change of weight would give a quorum of some keys to dead hosts, whose removal comes later. If they returned in
+   * between, they would serve those keys without their data. So the removal goes first.
    */
   | 'yielding'
   /** It ends the change. If it dies after that, any host that has heard of the end spreads it. */
@@ -332,7 +332,7 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
 function awaitsRemoval({ self, members, input }: Draft, change: Change): boolean {
   const { kind, rank } = change
   const mayWait = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
-  return mayWait && input.seating !== undefined && givesToRemoved(change, members, input.seating, input.replicaCounts)
+  return mayWait && input.seating !== undefined && givesQuorumToRemoved(change, members, input.seating, input.replicaCounts)
 }
 
 /** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */

@@ -43,11 +43,7 @@ t.test(
       t.strictSame(rig.told('h1')?.replicaCounts, [3, n])
       const reply = rig.remove('h1', 'h4')
       t.match(reply, /^removing/)
-      t.equal(
-        /in buckets with n = 1, 2 of 8 partitions have no replica except on h4: .*keys are lost/.test(reply),
-        n === 1,
-        reply
-      )
+      t.equal(/in buckets with n = 1, 2 of 8 partitions are stored only on h4: .*keys are lost/.test(reply), n === 1, reply)
     }
   }
 )
@@ -262,45 +258,70 @@ t.test('all hosts of a datacenter are put back, and then the other one is gone �
   rig.expectService(t, three)
 })
 
-for (const [kind, remover] of [
-  ['weight', 'h1'],
-  ['weight', 'h2'],
-  ['join', 'h1']
-] as const)
-  t.test(`I46: a ${kind} would give keys to a host that ${remover} removes meanwhile → it ends after the removal`, async t => {
+/** Among five hosts, this gives h4 further partitions, and one first place. */
+const lighterH2 = { kind: 'weight', host: 'h2', weight: 0.25 } as const
+const isH2Lighter = (rig: LostHostsRig): boolean => rig.members('h2').some(({ name, weight }) => name === 'h2' && weight < 1)
+
+for (const remover of ['h1', 'h2'])
+  t.test(`I46: a weight would give keys with n = 1 to a host that ${remover} removes → it ends after the removal`, async t => {
     const rig = new LostHostsRig(3, 5)
-    rig.client.setBucket('wide', { n: kind === 'join' ? 4 : 3 })
+    rig.client.setBucket('single', { n: 1 })
     rig.run(20_000)
-    const change = kind === 'join' ? { kind, host: rig.newcomer() } : { kind, host: 'h2', weight: 0.25 }
     rig.cluster.kill('h4', true)
-    rig.commit('h1', change)
+    rig.commit('h1', lighterH2)
     rig.run(downMs)
     t.match(rig.remove(remover, 'h4'), /^removing/)
-    const members = () => rig.members(change.host)
-    const hasEnded = () =>
-      members().some(({ name, standing, weight }) => name === change.host && (kind === 'join' ? standing === 'up' : weight < 1))
-    t.ok(rig.cluster.simulation.runUntil(hasEnded, 90_000, 5))
-    t.notOk(members().some(({ name }) => name === 'h4'))
+    t.ok(rig.cluster.simulation.runUntil(() => isH2Lighter(rig), 90_000, 5))
+    t.notOk(rig.members('h2').some(({ name }) => name === 'h4'))
     rig.expectService(t, rig.running)
   })
 
-t.test('I46: a dead newcomer holds up a removal → a join that would give keys to the dead owner waits, and says why', async t => {
+t.test('I46: a weight gives a key to a dead host, which returns before its removal → every quorum has the value', async t => {
   const rig = new LostHostsRig(3, 5)
-  rig.client.setBucket('wide', { n: 4 })
-  rig.run(20_000)
-  const [silent, live] = [rig.newcomer(), rig.newcomer()]
-  rig.commit('h1', { kind: 'join', host: silent }, { kind: 'join', host: live })
-  rig.run(700)
-  rig.plan('h1', { what: 'pause' })
-  rig.lose(silent, 'h4')
+  const ownersAt = (weight: number, key: Key) =>
+    ringOf(
+      rig.members('h1').map(row => (row.name === 'h2' ? { ...row, weight } : row)),
+      { partitions, replicas: 3, placement: 'teams' }
+    ).owners[partitionOf(positionOf(key), partitions)]!
+  const candidates = Array.from({ length: 40 }, (_, index) => keyOfText('voted', `late${index}`))
+  const key = candidates.find(each => ownersAt(lighterH2.weight, each).includes('h4') && !ownersAt(1, each).includes('h4'))!
+  const [holder, behind] = ownersAt(1, key).filter(name => name !== 'h2') as [string, string]
+  rig.lose(behind)
+  t.equal(rig.client.put('h2', key, 'v', undefined, { sloppy: false })?.kind, 'written')
+  rig.lose('h4')
+  rig.cluster.start(behind)
+  rig.run(downMs)
+  rig.commit('h1', lighterH2)
+  rig.run(2_000)
   t.match(rig.remove('h1', 'h4'), /^removing/)
-  rig.plan('h1', { what: 'resume' })
-  rig.run(60_000)
-  t.equal(rig.members(live).find(({ name }) => name === live)?.standing, 'joining')
-  t.match(rig.plan('h1', { what: 'tell' }), `${silent} is down`)
-  rig.removeAsTold('h1', silent)
-  rig.expectService(t, ['h1', 'h2', 'h3', 'h5', live])
+  t.ok(rig.cluster.simulation.runUntil(() => isH2Lighter(rig), 90_000, 1))
+  rig.cluster.start('h4')
+  t.ok(rig.settles())
+  t.ok(rig.running.includes('h4'))
+  rig.lose(holder)
+  t.same(rig.client.values(behind, key, { sloppy: false }), ['v'])
 })
+
+t.test(
+  'I46: a dead newcomer holds up a removal → a join that would give the dead owner a quorum waits, and says why',
+  async t => {
+    const rig = new LostHostsRig(3, 3)
+    rig.client.setBucket('single', { n: 1 })
+    rig.run(20_000)
+    const [live, silent] = [rig.newcomer(), rig.newcomer()]
+    rig.commit('h2', { kind: 'join', host: silent }, { kind: 'join', host: live })
+    rig.run(700)
+    rig.plan('h2', { what: 'pause' })
+    rig.lose(silent, 'h1')
+    t.match(rig.removeAsTold('h2', 'h1'), /^removing/)
+    rig.plan('h2', { what: 'resume' })
+    rig.run(60_000)
+    t.equal(rig.members(live).find(({ name }) => name === live)?.standing, 'joining')
+    t.match(rig.plan('h2', { what: 'tell' }), `${silent} is down`)
+    rig.removeAsTold('h2', silent)
+    rig.expectService(t, ['h2', 'h3', live])
+  }
+)
 
 t.test('I46: a removal gives a key to a second dead host, which returns → every quorum has the value', async t => {
   const rig = new LostHostsRig(3, 5)
