@@ -90,6 +90,11 @@ function carryOut(
   if (order.what === 'submit') return submit(state, self, plan, order.changes, context)
   if (plan === undefined && order.what !== 'commit' && healingStatusOf(state, context)?.stands === 'waiting')
     return fault('not_found', 'healing has not started, so there is no plan yet: delay it with carillon postpone TIME')
+  if (plan === undefined && order.what === 'abort')
+    return fault(
+      'not_found',
+      'nothing is staged or running, so there is no plan to abort; a plan that has finished is not undone'
+    )
   if (plan === undefined)
     return fault('not_found', 'nothing is staged: stage a change first with carillon join, leave, replace or weight')
   const keep = (changed: Partial<Plan>): undefined => {

@@ -330,12 +330,7 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
     const state = away.every(name => hasStopped(name, cluster)) ? 'down after a planned stop' : areDown ? 'down' : 'not answering'
-    const effect = findings.some(({ code }) => code === 'bucket_unmet' || code === 'bucket_offline')
-      ? 'and some buckets need more replicas than are up'
-      : servesAll
-        ? 'but every key can still be read and written'
-        : 'and some requests may be refused'
-    return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, ${effect}.`
+    return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, ${effectOfAbsence(findings, servesAll)}.`
   }
   const unready = hostsWith('host_unready')
   const strained = reasons.filter(reason => strainIn(reason) !== undefined)
@@ -400,4 +395,10 @@ function planConcerns({ hosts, plan }: ClusterShown): Concern[] {
       link: ['#/moves', 'Show the plan']
     }
   ]
+}
+
+function effectOfAbsence(findings: readonly { readonly code: string }[], servesAll: boolean): string {
+  if (findings.some(({ code }) => code === 'bucket_offline')) return 'and some keys have no replica that is up'
+  if (findings.some(({ code }) => code === 'bucket_unmet')) return 'and some buckets need more replicas than are up'
+  return servesAll ? 'but every key can still be read and written' : 'and some requests may be refused'
 }

@@ -88,7 +88,7 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   const commands = [`carillon replace ${name} ${successor}`, 'carillon commit --wait']
   // The plan's successor is gone too, so the plan cannot be completed.
   const abort = staged === undefined ? [] : ['carillon abort']
-  const caveat = `${once}${loss}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}`
+  const caveat = `${once}${staged === undefined ? planCaveat(cluster) : `. This cancels the plan, since ${staged.host} is also unavailable`}${loss}`
   if (ready !== undefined) return [way(`let ${ready.name} take its place${caveat}`, ...abort, ...commands)]
   const isNamed = knowsSuccessors(cluster)
   // If writes may be lost, a successor does not begin by itself.
@@ -110,9 +110,10 @@ function replacingWays(cluster: ClusterOutline, host: HostOutline, { name, zone,
   ]
 }
 
+/** Comes last in a text, directly before its commands. */
 function lossCaveat(cluster: ClusterOutline, host: HostOutline, called: string): string {
   const text = onlyCopiesText(cluster, host, called)
-  return text === undefined ? '' : `. ${text}`
+  return text === undefined ? '' : `. ${text}. To continue`
 }
 
 /** Whether the operator has a release with the setting `replaces`. Such a successor also works beside older hosts. */

@@ -313,8 +313,8 @@ t.test(
     t.strictSame(offline(double, { a: down, b: down }), ['bucket orders: with n = 2, no replica is up for 2 of 4 partitions'])
 
     const { remedy } = findingsWith(single, { a: down }).find(({ code }) => code === 'host_away')!
-    t.match(remedy, /In buckets with n = 1, the keys on a will be lost: .*carillon replace a /)
-    t.match(remedy, /In buckets with n = 1, the keys on a will be lost: carillon remove a --wait$/)
+    t.match(remedy, /In buckets with n = 1, the keys on a will be lost\. To continue: .*carillon replace a /)
+    t.match(remedy, /In buckets with n = 1, the keys on a will be lost\. To continue: carillon remove a --wait$/)
     t.notMatch(remedy, /automatically/)
   }
 )

@@ -163,6 +163,13 @@ t.test(
   async t => {
     const { sentence } = healthOf(clusterOf(['up', 'down', 'up'], [downReason('host-2')]), [], [], [unmet])
     t.equal(sentence, 'host-2 is down, and some buckets need more replicas than are up.')
+    const offline = healthOf(
+      clusterOf(['up', 'down', 'up'], [downReason('host-2')]),
+      [],
+      [],
+      [{ ...unmet, code: 'bucket_offline' }]
+    )
+    t.equal(offline.sentence, 'host-2 is down, and some keys have no replica that is up.')
     fits(t, healthOf(clusterOf(['up', 'up', 'up'], []), [], [], [unmet]), { level: 'good', concerns: [] })
   }
 )
