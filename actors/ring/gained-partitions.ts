@@ -36,13 +36,17 @@ function holdersOf(view: RingView, present: readonly number[], future: readonly 
   const uids = hostsOf(present).map(({ successor }) => successor)
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
   // If all owners are dead, they may have gained the partition after their death. Its earlier owners then still have the records.
-  const areAllDead = hostsOf(present).every(({ isRemoving }) => isRemoving)
-  const others = view.hosts.filter((host, index) => areAllDead && index !== gainer && mayHoldStrays(host))
+  const others = areAllDead(view, present) ? view.hosts.filter((host, index) => index !== gainer && mayHoldStrays(host)) : []
   return [
     ...sound,
     ...sharingWire(wireOfRecovery, successors, view.hosts[gainer]!),
     ...sharingWire(wireOfDeadHeirs, others, view.hosts[gainer]!)
   ]
+}
+
+/** Whether these owners are all being removed. Their keys then exist only as strays on other hosts, if at all. */
+export function areAllDead({ hosts }: RingView, owners: readonly number[]): boolean {
+  return owners.length > 0 && owners.every(index => hosts[index]?.isRemoving === true)
 }
 
 function mayHoldStrays(host: HostView): boolean {
@@ -54,12 +58,18 @@ function sharingWire(wire: number, sources: readonly HostView[], gainer: HostVie
   return sources.filter(source => wireOfAll([source, gainer]) >= wire)
 }
 
-/** Whether `self` already owns all that it fetches. That is always so if fewer hosts remain than the highest n. */
-export function onlyCompares({ owners, future, replicas }: RingView, table: BucketTable, self: number): boolean {
+/**
+ * Whether `self` already owns all that it fetches, apart from the strays of dead owners' keys. That is always so if fewer hosts
+ * remain than the highest n.
+ */
+export function onlyCompares(view: RingView, table: BucketTable, self: number): boolean {
+  const { owners, future, replicas } = view
   const highest = highestN(table, replicas)
   if (preferenceOf(future, 0, highest).length < preferenceOf(owners, 0, highest).length) return true
-  const gains = (partition: number, n: number): boolean =>
-    preferenceOf(future, partition, n).includes(self) && !preferenceOf(owners, partition, n).includes(self)
+  const gains = (partition: number, n: number): boolean => {
+    const present = preferenceOf(owners, partition, n)
+    return preferenceOf(future, partition, n).includes(self) && !present.includes(self) && !areAllDead(view, present)
+  }
   return !replicaCountsIn(table, replicas).some(n => owners.some((_, partition) => gains(partition, n)))
 }
 

@@ -7,8 +7,9 @@ import { decodeWords, differingChildren, encodeWords } from '../../../model/repa
 import { wireOfAll, wireOfParcels, wireOfWindows } from '../../../model/wire-version.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { partitionsSharedWith } from '../../ring/datacenter-peers.ts'
+import { areAllDead } from '../../ring/gained-partitions.ts'
 import { classesHash, type KeyClasses } from '../../ring/key-classes.ts'
-import type { HostView, RingView } from '../../ring/ring-view.ts'
+import { type HostView, preferenceOf, type RingView } from '../../ring/ring-view.ts'
 import { periodsOf } from '../../ring/periods.ts'
 import type { Steps } from '../waiter.ts'
 import { askOf, ExchangeDescent, type Portion } from './exchange-descent.ts'
@@ -101,7 +102,11 @@ export class ExchangeRun {
     this.#all = new Set(trees.map(tree => new OpenTree(tree, runMs)))
     this.#trees = part === undefined ? [...this.#all] : sharesWithin([...this.#all], part)
     this.figures.trees = this.#trees.length
-    const moves = new ExchangeMoves(messenger, this.figures, givingOf(self, peer, arrival !== undefined))
+    const takesOver = arrival !== undefined
+    // A host that is only asked for its strays must not receive keys that it does not own.
+    const collectsStrays =
+      takesOver && this.#shares.some(({ partition, n }) => areAllDead(view, preferenceOf(view.owners, partition, n)))
+    const moves = new ExchangeMoves(messenger, this.figures, collectsStrays ? 'never' : givingOf(self, peer, takesOver))
     this.#descent = new ExchangeDescent(messenger, moves)
     const window = this.#wire >= wireOfWindows ? this.#begun.window : undefined
     this.#passes = {

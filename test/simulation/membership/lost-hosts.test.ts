@@ -1,5 +1,5 @@
 // test: slow
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
 import { barredOf } from '../../../model/moves/lost-hosts.ts'
 import { ringOf } from '../../../model/ring/ring.ts'
@@ -43,7 +43,7 @@ t.test(
       t.strictSame(rig.told('h1')?.replicaCounts, [3, n])
       const reply = rig.remove('h1', 'h4')
       t.match(reply, /^removing/)
-      t.equal(/in buckets with n = 1, 2 of 8 partitions are stored only on h4: .*keys are lost/.test(reply), n === 1, reply)
+      t.equal(/in buckets with n = 1, 2 of 8 partitions are stored only on h4: the keys .* are lost/.test(reply), n === 1, reply)
     }
   }
 )
@@ -347,21 +347,43 @@ t.test('I46: a removal gives a key to a second dead host, which returns → ever
   t.same(rig.client.values(behind, key, { sloppy: false }), ['v'])
 })
 
-t.test('n = 1, and two removals move a key of a running host by way of a dead one → it is readable at once', async t => {
-  const rig = new LostHostsRig(1, 5)
+/**
+ * Writes keys with n = 1, and removes two dead hosts.
+ * @param path the owner of the returned keys at first, after the first removal, and after both
+ */
+function removeTwo(t: Test, rig: LostHostsRig, dead: readonly [string, string], path: readonly string[]): Key[] {
   rig.client.setBucket('single', { n: 1 }, 10_000)
   const singles = Array.from({ length: 40 }, (_, index) => keyOfText('single', `k${index}`))
   for (const key of singles) rig.client.put('h1', key, 'v')
   const ownerWithout = (key: Key, gone: readonly string[]) =>
     ringOf(
-      rig.members('h3').filter(({ name }) => !gone.includes(name)),
+      rig.members('h1').filter(({ name }) => !gone.includes(name)),
       { partitions, replicas: 3, placement: 'teams' }
     ).owners[partitionOf(positionOf(key), partitions)]![0]
-  const dead = ['h1', 'h4']
-  const moved = singles.filter(key => [[], ['h1'], dead].map(gone => ownerWithout(key, gone)).join() === 'h5,h4,h3')
+  const moved = singles.filter(key => [[], [dead[0]], dead].every((gone, step) => ownerWithout(key, gone) === path[step]))
+  t.not(moved.length, 0)
   rig.lose(...dead)
-  for (const name of dead) t.match(rig.removeAsTold('h3', name), /^removing/)
+  for (const name of dead) t.match(rig.removeAsTold('h2', name), /^removing/)
   const areGone = () => rig.running.every(host => rig.members(host).every(({ name }) => !dead.includes(name)))
   t.ok(rig.cluster.simulation.runUntil(areGone, 60_000, 5))
+  return moved
+}
+
+t.test('n = 1, and two removals move a key of a running host by way of a dead one → it is readable at once', async t => {
+  const rig = new LostHostsRig(1, 5)
+  const moved = removeTwo(t, rig, ['h1', 'h4'], ['h5', 'h4', 'h3'])
   t.same([...new Set(moved.map(key => rig.client.values('h3', key, { sloppy: false })?.join()))], ['v'])
+})
+
+t.test('n = 1, and all hosts are asked for the keys of a dead owner → one that never owns them receives none', async t => {
+  const rig = new LostHostsRig(1, 6)
+  const moved = removeTwo(t, rig, ['h1', 'h3'], ['h4', 'h3', 'h6'])
+  const storedAt = (host: string) =>
+    moved.filter(key =>
+      rig.cluster
+        .machine(host)
+        .disk.pairs(partitionOf(positionOf(key), partitions))
+        ?.has(key)
+    )
+  t.same([storedAt('h6'), storedAt('h5')], [moved, []])
 })
