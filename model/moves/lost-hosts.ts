@@ -79,19 +79,24 @@ function hasMostOn(owners: readonly string[], hosts: readonly string[]): boolean
 /**
  * Whether a change gives keys to hosts that are being removed, so that they could form a quorum for them without any other host.
  * @param replicaCounts all values of n that any bucket uses
+ * @param writeQuorums all values of w that any bucket sets; a larger w allows a smaller read quorum
  */
 export function givesQuorumToRemoved(
   change: Change,
   members: readonly Member[],
   shape: RingOptions,
-  replicaCounts: readonly number[]
+  replicaCounts: readonly number[],
+  writeQuorums: readonly number[]
 ): boolean {
   const [removed, owners, rows] = [beingRemoved(members), ringMembers(members), atTurn(members, change)]
   const names = owners.flatMap(({ uid, name }) => (removed.has(uid) ? name : []))
   if (names.length === 0) return false
   const [present, future] = [ringOf(rows, shape).owners, ringOf(rows, { ...shape, when: 'future' }).owners]
-  const isEndangered = (before: readonly string[], after: readonly string[]): boolean =>
-    hasMostOn(after, names) && names.some(name => after.includes(name) && !before.includes(name))
+  const smallestQuorumOf = (n: number): number => Math.min(quorumOf(n), ...writeQuorums.filter(w => w <= n).map(w => n - w + 1))
+  const isEndangered = (before: readonly string[], after: readonly string[]): boolean => {
+    const dead = after.filter(name => names.includes(name))
+    return dead.length >= smallestQuorumOf(after.length) && dead.some(name => !before.includes(name))
+  }
   return replicaCounts.some(n => future.some((list, at) => isEndangered(present[at]!.slice(0, n), list.slice(0, n))))
 }
 

@@ -39,6 +39,8 @@ export interface Given {
   readonly n?: number
   /** Only `n` by default. */
   readonly replicaCounts?: readonly number[]
+  /** The w of a bucket that sets one. */
+  readonly w?: number
   /** `advance` by default. */
   readonly event?: RingEvent
 }
@@ -87,7 +89,7 @@ export function outcomeOf(given: Given): Outcome {
     nowMs: 0,
     replicaCounts: given.replicaCounts ?? [n],
     seating: { partitions: 8, replicas: n, placement: 'spread' as const },
-    writeQuorums: new Map<number, string>(),
+    writeQuorums: new Map<number, string>(given.w === undefined ? [] : [[given.w, 'bucket']]),
     isHealingPostponed: false
   }
   const step = ringStep({ ...surroundings, uid: at, rows, own, isClosed: reads === 'closed' }, given.event ?? { kind: 'advance' })

@@ -226,6 +226,10 @@ table('weight', {
     { at: 1, rows: { 1: { ...deathOf2('remove'), ...lighter }, 2: down, 5: {} }, promised: [1, 3, 4, 5], ...withSingles },
     { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
   ],
+  'it gives that host one of three replicas, and a bucket has w = 3, so that reads ask one → taken back': [
+    { at: 1, rows: { 1: lighter, 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {} }, promised: [1, 3, 4, 5], w: 3 },
+    { ...bound, leader: 'yielding', rows: { 1: { nextWeight: undefined, incarnation: 2 } } }
+  ],
   'it gives one of three replicas to a host whose removal comes later → changed': [
     { at: 1, rows: { 1: lighter, 2: down, 3: { ...deathOf2('remove'), ticket: 3 }, 5: {} }, promised: [1, 3, 4, 5] },
     { ...bound, leader: 'ready', rows: { 1: { weight: 0.25, nextWeight: undefined, incarnation: 2 } } }

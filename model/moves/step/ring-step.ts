@@ -332,7 +332,10 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
 function awaitsRemoval({ self, members, input }: Draft, change: Change): boolean {
   const { kind, rank } = change
   const mayWait = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
-  return mayWait && input.seating !== undefined && givesQuorumToRemoved(change, members, input.seating, input.replicaCounts)
+  const { seating, replicaCounts, writeQuorums } = input
+  return (
+    mayWait && seating !== undefined && givesQuorumToRemoved(change, members, seating, replicaCounts, [...writeQuorums.keys()])
+  )
 }
 
 /** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */
