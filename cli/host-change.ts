@@ -82,6 +82,8 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
       if (shown.warning !== undefined && flags.json !== true) await terminal.output.write(`warning: ${shown.warning}\n`)
+      if (flags.abort === true && shown.stands === change.done)
+        await terminal.errors.write('warning: the change has already taken effect, and is not undone\n')
       const mayLose = flags.acceptLoss === true || shown.warning !== undefined
       if (mayLose && flags.wait !== true) await repairAfterLoss(terminal, cluster, false)
       if (flags.wait !== true) return print(terminal, flags, cluster, shown)

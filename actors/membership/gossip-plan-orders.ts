@@ -93,7 +93,7 @@ function carryOut(
   if (plan === undefined && order.what === 'abort')
     return fault(
       'not_found',
-      'nothing is staged or running, so there is no plan to abort; a plan that has finished is not undone'
+      'nothing is staged, so there is no plan to abort. A plan that has finished cannot be undone. To cancel a removal, run carillon remove NAME --abort'
     )
   if (plan === undefined)
     return fault('not_found', 'nothing is staged: stage a change first with carillon join, leave, replace or weight')

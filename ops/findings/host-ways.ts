@@ -221,7 +221,7 @@ function setUpText(
 ): string {
   return isSecured(cluster)
     ? `. Prepare its folder in DIR, the directory in which the other hosts were prepared. Then start it from that folder on a new machine (see docs/${page})`
-    : `. Start it on a new machine, with the settings of the other hosts (see docs/${page})`
+    : `. Start the new host on a machine of its own, with the settings of the other hosts (see docs/${page})`
 }
 
 /** Prepares or starts a host. Without `--join`, it would found a cluster. @param isNameUsed whether later commands need its name */

@@ -115,3 +115,14 @@ t.test('carillon abort: the plan cannot be read first → it is aborted anyway',
   t.equal(await run(new TestTerminal(Object.assign(new TestCluster(), { admin })), 'abort'), 0)
   t.equal(await staged(), undefined)
 })
+
+t.test('remove --abort: the host is already out of the cluster → a warning says that this is not undone', async t => {
+  const rig = new JobRig(9, { hosts: 4 })
+  rig.cluster.kill('h4', true)
+  rig.wait(20_000)
+  await rig.carillon('remove h4 --wait')
+  fits(t, await rig.carillon('remove h4 --abort'), {
+    out: 'h4 was removed from the cluster\n',
+    err: 'warning: the change has already taken effect, and is not undone\n'
+  })
+})
