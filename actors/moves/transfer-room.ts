@@ -14,8 +14,9 @@ export const divisionWaitMsMax = 60_000
 /**
  * Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops.
  *
- * In some changes, a host already owns all that it fetches, and receives only what differs. Its disk may be full because nothing
- * is erased until that change has ended. So it goes on beyond the limit, a page at a time, while that adds little.
+ * In some changes, a host already owns the partitions that it fetches, and receives only the records that differ. Its disk may be
+ * full, because nothing is erased until the change has finished. Such a host may exceed the limit one page at a time, as long as
+ * the new records take up only a small part of its free space.
  */
 export class TransferRoom {
   readonly #highWater: number | undefined
