@@ -38,6 +38,8 @@ export interface SeenMember extends Member {
   readonly isReplaced: boolean
   /** Whether an operator has declared it dead. It will be removed when others have its data. */
   readonly isRemoving: boolean
+  /** See `HostView.isDeadHeir`. */
+  readonly isDeadHeir?: boolean
   /** Whether this host has heard that it stops cleanly, and has not seen it start since. */
   readonly isStopping?: boolean
   /** As in its row. A host knows its own even while rows cannot have it. */
@@ -170,6 +172,8 @@ export type SwimMessage =
       readonly table?: BucketTable | undefined
       /** For `outdated`: the run that the directory lacks. */
       readonly later?: HostRun | undefined
+      /** For `outdated`: set if the reason is that the host has gained keys while it was declared dead. */
+      readonly isDeadHeir?: true | undefined
       /** For `outdated` the sender's row, and for `gone` the receiver's. */
       readonly members?: readonly Member[]
     }

@@ -13,7 +13,7 @@ import {
   withState
 } from '../../model/membership/membership.ts'
 import { decodeArrived, decodeSeen } from '../../model/moves/ring-change.ts'
-import { assertTransition, expelledRow, removedRow, without } from '../../model/moves/step/transitions.ts'
+import { assertTransition, expelledRow, removedRow, withDeaths, without } from '../../model/moves/step/transitions.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import { holdsOfRow } from './gossip-file.ts'
 import {
@@ -335,7 +335,8 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
   if (isGone(claimed.state)) {
     const what = claimed.state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
     context.log.error({ uid: self.uid }, `this host ${what}: empty its data directory to let it join again`)
-    setRow(state, withState(self, claimed.state), undefined, context)
+    // This row may win over the one that it answers, so it has to name the same dead heirs.
+    setRow(state, withDeaths(withState(self, claimed.state), claimed.dead ?? []), undefined, context)
     return
   }
   // A row that has passed through an earlier release lacks the list, and is not newer for that.

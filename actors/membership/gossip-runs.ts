@@ -1,8 +1,10 @@
 import { correctsZone } from '../../model/kept-settings.ts'
 import { type HostRun, lacksRun, withTicksOf } from '../../model/membership/host-run.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
+import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
 import type { RunPort } from '../ring/system-resources.ts'
 import { learnTable } from './gossip-buckets.ts'
+import { endRun, giveUpIdentity } from './gossip-identity.ts'
 import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
 import {
@@ -47,7 +49,7 @@ export function emptyRunCheck(): RunCheck {
     passed: new Set(),
     recorded: new Set(),
     away: new Set(),
-    outdatedBy: undefined,
+    outdated: undefined,
     hasRival: false,
     rivalRounds: 0,
     rounds: 0,
@@ -83,7 +85,7 @@ export function runRound(state: GossipState, context: GossipContext): void {
       { uid: state.uid, zone },
       'this host was waiting to join because its zone looked wrong: it is trying again with the new zone'
     )
-    end(state)
+    endRun(state)
     return port.outdated()
   }
   if (++run.rounds % roundsPerTick === 0) port.tick([...run.known.values()])
@@ -91,7 +93,7 @@ export function runRound(state: GossipState, context: GossipContext): void {
   run.hasRival = false
   if (run.rivalRounds >= rivalRoundsMax) return refuseCopy(state, port, context)
   if (run.rivalRounds === 0) {
-    if (run.outdatedBy !== undefined) return giveUpIdentity(state, port, run.outdatedBy, context)
+    if (run.outdated !== undefined) return giveUpIdentity(state, port, run.outdated, context)
     if (context.now() - state.startedMs >= heldPeriodsMax * gossip.periodMs) release(state, context)
   }
   if (run.held === undefined && (state.cluster === undefined || !state.isSettled)) return
@@ -142,7 +144,7 @@ function ask(state: GossipState, port: RunPort, context: GossipContext): void {
 /** Moves on as far as the verdicts allow. @returns whether it has asked the other hosts again */
 function proceed(state: GossipState, port: RunPort, context: GossipContext): boolean {
   const { run } = state
-  if (run.stage === 'confirmed' || run.hasRival || run.rivalRounds > 0 || run.outdatedBy !== undefined) return false
+  if (run.stage === 'confirmed' || run.hasRival || run.rivalRounds > 0 || run.outdated !== undefined) return false
   const others = othersOf(state, context)
   // The hosts to join may belong to another cluster, and get the whole hold to say so.
   if (others.length === 0 && run.held !== undefined) return false
@@ -184,7 +186,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   const ours = own?.history.at(-1)
   const knocks = hello.isKnock === true
   if (own === undefined || ours === undefined || own.cluster === '' || theirs.id === ours.id) return !knocks
-  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'members' | 'table'> = {}): true => {
+  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'isDeadHeir' | 'members' | 'table'> = {}): true => {
     const gist = { ...gistOf(state, context), cluster: own.cluster }
     const away = own.isHeld ? [] : [...state.down, ...state.suspected.keys()]
     // A message to this host's own name would not leave the process.
@@ -207,6 +209,10 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   if (isGoneHere || (known !== undefined && lacksRun(claim.history, known))) {
     state.figures.refused('old-directory').add()
     return answer('outdated', { later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })
+  }
+  if (deadHeirsIn(state.members.members).has(member.uid)) {
+    state.figures.refused('dead-heir').add()
+    return answer('outdated', { isDeadHeir: true, members: [selfOf(state, context)] })
   }
   if (claim.stage === 'asking')
     return answer('passed', claim.isHeld && claim.table !== state.tableDigest ? { table: state.table } : {})
@@ -239,9 +245,9 @@ export function takeVerdict(state: GossipState, message: Verdict, context: Gossi
     case 'outdated':
       // The verdict may be about an earlier tick.
       if (later !== undefined && !lacksRun(port.history(), later)) return
-      run.outdatedBy = members[0]
+      run.outdated = { witness: members[0], isDeadHeir: message.isDeadHeir === true }
       // A held host waits for the next round: the later run may still be alive, which makes this one a copy.
-      if (run.held === undefined && run.outdatedBy !== undefined) giveUpIdentity(state, port, run.outdatedBy, context)
+      if (run.held === undefined) giveUpIdentity(state, port, run.outdated, context)
       return
     case 'recorded':
     case 'passed':
@@ -258,7 +264,7 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
   const { run: port } = context.resources
   const ours = (state.run.held ?? state.cluster)?.id
   if (port !== undefined && isAstray(state, context)) {
-    end(state)
+    endRun(state)
     return port.refused(
       `its data belongs to one cluster (id ${ours}), but it is configured to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without the "join" and "gateway.join" settings. To join, start it with an empty data directory; carillon backup and carillon restore can copy the keys over`
     )
@@ -271,30 +277,10 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
 }
 
 function refuseCopy(state: GossipState, port: RunPort, { host }: GossipContext): void {
-  end(state)
+  endRun(state)
   port.refused(
     `its data directory was copied from ${host}, which is running. To add a host, give it another name and an empty data directory. To move ${host}, stop it first`
   )
-}
-
-function giveUpIdentity(state: GossipState, port: RunPort, witness: Member, context: GossipContext): void {
-  context.log.warn(
-    { uid: state.uid, witness: witness.name },
-    'the data directory is an old copy, since other hosts have seen this host start more recently: this host keeps its records, and rejoins under a new identity'
-  )
-  // The copy may date from a time when this host was alone. It must not take itself for the whole cluster.
-  if (state.members.get(witness.uid) === undefined) state.members.set(witness)
-  state.file.changed('nothing')
-  commit(state)
-  end(state)
-  state.file.after('all', () => port.outdated(), 'outdated')
-}
-
-/** The host is about to stop or to start over, and takes no further part. */
-function end(state: GossipState): void {
-  state.run.isOver = true
-  state.run.held ??= state.cluster
-  state.cluster = undefined
 }
 
 function currentOf(port: RunPort): HostRun {

@@ -80,8 +80,8 @@ export interface RunCheck {
   readonly passed: Set<number>
   readonly recorded: Set<number>
   readonly away: Set<number>
-  /** A host that knows a later run. */
-  outdatedBy: Member | undefined
+  /** Set once this host knows that it has to take a new identity. */
+  outdated: Outdated | undefined
   /** Whether a host has reported another process of this host in this round, and in how many rounds in a row before. */
   hasRival: boolean
   rivalRounds: number
@@ -89,6 +89,13 @@ export interface RunCheck {
   announcedTicks: number
   /** Whether the host is about to stop or to take a new identity. */
   isOver: boolean
+}
+
+export interface Outdated {
+  /** The host that has said so; undefined if this host has found out from the rows. */
+  readonly witness: Member | undefined
+  /** Whether it has gained keys while it was declared dead. If not, its directory lacks a run. */
+  readonly isDeadHeir: boolean
 }
 
 export interface GossipState {

@@ -1,10 +1,12 @@
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { lacksJoinedRows } from '../../model/moves/joint-join.ts'
+import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { beingRemoved, boundEpochOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { isStalled, paceOf } from '../../model/moves/readiness.ts'
 import { movingIn, takeRingEvent } from './gossip-changes.ts'
+import { renewIfDeadHeir } from './gossip-identity.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import {
@@ -23,6 +25,7 @@ import { type RingKeeperMessage, ringKeeperOf } from './ring-keeper-protocol.ts'
 export function publish(state: GossipState, context: GossipContext): void {
   state.isPublishing = false
   closeFounding(state)
+  renewIfDeadHeir(state, context)
   const { cluster } = state
   if (cluster === undefined || !state.isSettled || lacksJoinedRows(ringRowsOf(state))) return
   takeRingEvent(state, { kind: 'advance' }, context)
@@ -70,19 +73,20 @@ function seenMembers(state: GossipState, context: GossipContext): SeenMember[] {
   const now = context.now()
   const { members } = state.members
   const duplicates = duplicateNamesOf(members)
-  const removed = beingRemoved(members)
+  const [removed, heirs] = [beingRemoved(members), deadHeirsIn(members)]
   return members.map(member => {
     const isSelf = member.uid === context.resources.self.uid
     const heard = state.heard.get(member.uid)
     const isReplaced = duplicates.has(member.name) && successorOf(member, members) !== undefined
     const isBack = isSelf ? isSelfBack(state, context) : (heard?.backUntilMs ?? 0) > now
     const isRemoving = removed.has(member.uid)
+    const isDeadHeir = heirs.has(member.uid)
     // The row alone does not tell: a host that crashes while it starts is aside, too.
     const absence = state.absences.get(member.uid)
     const isStopping = absence?.isPlanned === true && absence.incarnation === member.incarnation
     const seenState = seenStateOf(member, isReplaced)
     const succession = isSelf ? state.successor.notice : member.healing?.succession
-    return { ...member, seenState, isBack, isDirect: isDirect(heard), isReplaced, isRemoving, isStopping, succession }
+    return { ...member, seenState, isBack, isDirect: isDirect(heard), isReplaced, isRemoving, isDeadHeir, isStopping, succession }
   })
 }
 

@@ -303,6 +303,7 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
     ...(hold && member.isWaiting === true && { waitsForRoomAt: (hosts.find(each => each.uid === hold.uid) ?? member).name }),
     ...(member.succession && standing === 'joining' && { succession: member.succession }),
     ...(size && { disk: { dataBytes, ...size } }),
+    ...(member.isDeadHeir === true && { isDeadHeir: true }),
     ...(member.isStopping === true && { isStopping: true }),
     ...(member.plan !== undefined && member.state === 'down' && { locksPlan: true }),
     ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})

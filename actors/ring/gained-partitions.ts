@@ -35,8 +35,7 @@ function holdersOf(view: RingView, present: readonly number[], future: readonly 
   if (!hasLostMost(hostsOf(present))) return sound
   const uids = hostsOf(present).map(({ successor }) => successor)
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
-  // If all owners are dead, they may have gained the partition after their death. Its earlier owners then still have the records.
-  const others = areAllDead(view, present) ? view.hosts.filter((host, index) => index !== gainer && mayHoldStrays(host)) : []
+  const others = needsStrays(view, present) ? view.hosts.filter((host, index) => index !== gainer && mayHoldStrays(host)) : []
   return [
     ...sound,
     ...sharingWire(wireOfRecovery, successors, view.hosts[gainer]!),
@@ -44,8 +43,14 @@ function holdersOf(view: RingView, present: readonly number[], future: readonly 
   ]
 }
 
+/** Whether a quorum of these owners may have gained their keys while dead. The earlier owners then still have the records. */
+export function needsStrays(view: RingView, owners: readonly number[]): boolean {
+  const hosts = owners.flatMap(index => view.hosts[index] ?? [])
+  return areAllDead(view, owners) || (hosts.some(({ isDeadHeir }) => isDeadHeir) && hasLostMost(hosts))
+}
+
 /** Whether these owners are all being removed. Their keys then exist only as strays on other hosts, if at all. */
-export function areAllDead({ hosts }: RingView, owners: readonly number[]): boolean {
+function areAllDead({ hosts }: RingView, owners: readonly number[]): boolean {
   return owners.length > 0 && owners.every(index => hosts[index]?.isRemoving === true)
 }
 

@@ -37,6 +37,8 @@ export interface HostView {
   readonly successor?: number
   /** Whether an operator has declared it dead. It is leaving the ring, and nothing can be read from it. */
   readonly isRemoving: boolean
+  /** Set if it has gained keys while it was declared dead, and can only return under a new identity: see `deadHeirsIn`. */
+  readonly isDeadHeir?: true
   /** Set if it is down and keeps a plan, which can then be neither changed nor aborted. */
   readonly locksPlan?: true
   /** The epoch that it uses or knows: see `decodeSeen`. */

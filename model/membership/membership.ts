@@ -108,7 +108,10 @@ export interface Member {
   readonly ticket?: number | undefined
   /** Uid of a permanently failed member whose removal this host carries out. */
   readonly removing?: number | undefined
-  /** The members that were declared dead at this host, in the order of their removal. Never empty; no uid is listed twice. */
+  /**
+   * The members that were declared dead at this host, in the order of their removal. Never empty; no uid is listed twice. For the
+   * row of a removed host, see `finalDeathsOf`.
+   */
   readonly dead?: readonly Death[] | undefined
   /**
    * Uid of the member that this host replaces while it joins. Once the host is up, the value stays until the replaced member is

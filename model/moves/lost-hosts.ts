@@ -77,27 +77,45 @@ function hasMostOn(owners: readonly string[], hosts: readonly string[]): boolean
 }
 
 /**
- * Whether a change gives keys to hosts that are being removed, so that they could form a quorum for them without any other host.
+ * The hosts that are being removed, and that a change gives keys for which such hosts could form a quorum without any other host.
  * @param replicaCounts all values of n that any bucket uses
  * @param writeQuorums all values of w that any bucket sets; a larger w allows a smaller read quorum
  */
-export function givesQuorumToRemoved(
+export function deadHeirsOf(
   change: Change,
   members: readonly Member[],
   shape: RingOptions,
   replicaCounts: readonly number[],
   writeQuorums: readonly number[]
-): boolean {
-  const [removed, owners, rows] = [beingRemoved(members), ringMembers(members), atTurn(members, change)]
-  const names = owners.flatMap(({ uid, name }) => (removed.has(uid) ? name : []))
-  if (names.length === 0) return false
+): readonly Member[] {
+  const [removed, rows] = [beingRemoved(members), atTurn(members, change)]
+  const deadOwners = ringMembers(members).filter(({ uid }) => removed.has(uid))
+  if (deadOwners.length === 0) return []
   const [present, future] = [ringOf(rows, shape).owners, ringOf(rows, { ...shape, when: 'future' }).owners]
   const smallestQuorumOf = (n: number): number => Math.min(quorumOf(n), ...writeQuorums.filter(w => w <= n).map(w => n - w + 1))
-  const isEndangered = (before: readonly string[], after: readonly string[]): boolean => {
-    const dead = after.filter(name => names.includes(name))
-    return dead.length >= smallestQuorumOf(after.length) && dead.some(name => !before.includes(name))
+  const heirsIn = (before: readonly string[], after: readonly string[]): readonly Member[] => {
+    const dead = deadOwners.filter(({ name }) => after.includes(name))
+    return dead.length < smallestQuorumOf(after.length) ? [] : dead.filter(({ name }) => !before.includes(name))
   }
-  return replicaCounts.some(n => future.some((list, at) => isEndangered(present[at]!.slice(0, n), list.slice(0, n))))
+  const heirs = new Set(
+    replicaCounts.flatMap(n => future.flatMap((list, at) => heirsIn(present[at]!.slice(0, n), list.slice(0, n))))
+  )
+  return deadOwners.filter(owner => heirs.has(owner))
+}
+
+/** No host ever reaches this incarnation, so a declaration that names it is never void. */
+const lastIncarnation = Number.MAX_SAFE_INTEGER
+
+/** What the row of a removed host says about the `deadHeirsOf` its removal. They must never serve again under these uids. */
+export function finalDeathsOf(heirs: readonly Member[]): readonly Death[] {
+  return heirs.map(({ uid }) => ({ uid, incarnation: lastIncarnation, order: 'force' }))
+}
+
+/** Uids of the hosts that gained a quorum in the removal of another host, while they were declared dead. */
+export function deadHeirsIn(rows: readonly Member[]): ReadonlySet<number> {
+  const uids = new Set<number>()
+  for (const { dead = [] } of rows) for (const { uid, incarnation } of dead) if (incarnation === lastIncarnation) uids.add(uid)
+  return uids
 }
 
 /** The command that removes a host. @param hostsNeeded the highest n of any bucket */

@@ -7,7 +7,7 @@ import { decodeWords, differingChildren, encodeWords } from '../../../model/repa
 import { wireOfAll, wireOfParcels, wireOfWindows } from '../../../model/wire-version.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { partitionsSharedWith } from '../../ring/datacenter-peers.ts'
-import { areAllDead } from '../../ring/gained-partitions.ts'
+import { needsStrays } from '../../ring/gained-partitions.ts'
 import { classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import { type HostView, preferenceOf, type RingView } from '../../ring/ring-view.ts'
 import { periodsOf } from '../../ring/periods.ts'
@@ -105,7 +105,7 @@ export class ExchangeRun {
     const takesOver = arrival !== undefined
     // A host that is only asked for its strays must not receive keys that it does not own.
     const collectsStrays =
-      takesOver && this.#shares.some(({ partition, n }) => areAllDead(view, preferenceOf(view.owners, partition, n)))
+      takesOver && this.#shares.some(({ partition, n }) => needsStrays(view, preferenceOf(view.owners, partition, n)))
     const moves = new ExchangeMoves(messenger, this.figures, collectsStrays ? 'never' : givingOf(self, peer, takesOver))
     this.#descent = new ExchangeDescent(messenger, moves)
     const window = this.#wire >= wireOfWindows ? this.#begun.window : undefined

@@ -3,6 +3,7 @@ import { isGone, type Member } from '../../membership/membership.ts'
 import { membersIn } from '../../ring/datacenter.ts'
 import type { RingOptions } from '../../ring/ring.ts'
 import { wireOfAll, wireOfJoinPromises, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../wire-version.ts'
+import { deadHeirsOf } from '../lost-hosts.ts'
 import { movingAt, type Viewpoint } from '../readiness.ts'
 import { arrivalOf, type Change, membershipEpoch, type Promised } from '../ring-change.ts'
 import type { RingOfTwoFacts } from '../ring-of-two.ts'
@@ -104,6 +105,11 @@ export class Draft implements StepOutput {
   /** What a host reports when it has its data for the change, in the current epoch. */
   arrivalFor({ subject }: Pick<Change, 'subject'>): string {
     return arrivalOf(membershipEpoch(this.members), subject.uid)
+  }
+
+  deadHeirsOf(change: Change): readonly Member[] {
+    const { seating, replicaCounts, writeQuorums } = this.input
+    return seating === undefined ? [] : deadHeirsOf(change, this.members, seating, replicaCounts, [...writeQuorums.keys()])
   }
 
   row(uid: number | undefined): Member | undefined {

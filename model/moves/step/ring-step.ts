@@ -2,7 +2,7 @@ import { assert } from '../../assertion.ts'
 import { displacedOf, isGone, type Member, ringMembers, type RoomHold, withState } from '../../membership/membership.ts'
 import { otherDatacenters } from '../../ring/datacenter.ts'
 import { isListed, joinedGroupOf } from '../joint-join.ts'
-import { deathIn, givesQuorumToRemoved, isOwner } from '../lost-hosts.ts'
+import { deathIn, isOwner } from '../lost-hosts.ts'
 import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
 import {
   atTurn,
@@ -329,13 +329,10 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
 }
 
 /** A newcomer leads a removal only if no owner runs. It could not let that removal go first. */
-function awaitsRemoval({ self, members, input }: Draft, change: Change): boolean {
+function awaitsRemoval(draft: Draft, change: Change): boolean {
   const { kind, rank } = change
-  const mayWait = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && self.removing === undefined))
-  const { seating, replicaCounts, writeQuorums } = input
-  return (
-    mayWait && seating !== undefined && givesQuorumToRemoved(change, members, seating, replicaCounts, [...writeQuorums.keys()])
-  )
+  const mayWait = rank === ranks.ordinary && (kind === 'weight' || (kind === 'join' && draft.self.removing === undefined))
+  return mayWait && draft.deadHeirsOf(change).length > 0
 }
 
 /** Healing to two does not ask for the room on the disks again: a figure that wavers would make it start over. */

@@ -10,6 +10,7 @@ import {
 } from '../../membership/membership.ts'
 import { isPlacedAlike } from '../../ring/ring.ts'
 import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
+import { finalDeathsOf } from '../lost-hosts.ts'
 import { isBeingHealed } from '../plan.ts'
 import { type Change, inPlaceOf, isHealing, ticketOf } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
@@ -127,7 +128,8 @@ export function cancel(draft: Draft, kind: Change['kind']): void {
 }
 
 /** Changes the ring. One row proves it, so every host moves from the old ring to the new one in one step. */
-export function end(draft: Draft, { kind, subject, replaced }: Change): void {
+export function end(draft: Draft, change: Change): void {
+  const { kind, subject, replaced } = change
   const { self } = draft
   const row = renewed(without(self, 'planned'))
   switch (kind) {
@@ -157,8 +159,12 @@ export function end(draft: Draft, { kind, subject, replaced }: Change): void {
     case 'weight':
       draft.write({ ...without(row, 'nextWeight'), weight: self.nextWeight! })
       return draft.log('info', 'the weight of this host on the ring has changed', { weight: self.nextWeight })
-    default:
-      return draft.write(removedRow(subject, draft.rows))
+    default: {
+      // The row that changes the ring names the dead heirs, so none of them can learn of its new keys without learning that too.
+      const deaths = draft.support.deaths ? finalDeathsOf(draft.deadHeirsOf(change)) : []
+      const removed = removedRow(subject, draft.rows)
+      return draft.write(deaths.length === 0 ? removed : withDeaths(removed, deaths))
+    }
   }
 }
 

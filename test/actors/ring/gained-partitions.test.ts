@@ -36,3 +36,12 @@ t.test('a host moves up to the first place → it needs room only if the former 
   t.equal(onlyCompares(moveWith({ a: dead }), singles, 1), true)
   t.equal(onlyCompares(moveWith({ a: dead }), singles, 3), false, 'a new owner of the partition needs room')
 })
+
+t.test('an owner has gained the keys while it was dead → every running member is a source, if a quorum is lost', async t => {
+  const heir = { isReplaced: true, isDeadHeir: true } as const
+  t.same(sourcesOfB(moveWith({ a: { isReplaced: true } }), 1), [])
+  t.same(sourcesOfB(moveWith({ a: heir }), 1), ['c', 'd', 'e'])
+  const sourcesOfD = (view: RingView) => new Set(sourcesOf(view, 0, 3, 3).map(({ name }) => name))
+  t.same(sourcesOfD(moveWith({ a: heir })), new Set(['b', 'c']))
+  t.same(sourcesOfD(moveWith({ a: heir, b: dead })), new Set(['c', 'e']))
+})

@@ -1,0 +1,75 @@
+// test: slow
+import t, { type Test } from 'tap'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
+import { ringOf } from '../../../model/ring/ring.ts'
+import { downMs, LostHostsRig, partitions } from './lost-hosts-rig.ts'
+
+type Act = (rig: LostHostsRig, host: string) => void
+
+const absences: Readonly<Record<string, readonly [goAway: Act, comeBack: Act]>> = {
+  'a restart': [(rig, host) => rig.cluster.kill(host, true), (rig, host) => rig.cluster.start(host)],
+  'the loss of its disk': [(rig, host) => rig.cluster.kill(host, true), (rig, host) => rig.putBack(host)],
+  'a freeze': [(rig, host) => rig.cluster.host(host).pause(), (rig, host) => rig.cluster.host(host).resume()]
+}
+
+function ownersOf(rig: LostHostsRig, key: Key, without?: string): readonly string[] {
+  const members = rig.members('h1').filter(({ name }) => name !== without)
+  return ringOf(members, { partitions, replicas: 3, placement: 'teams' }).owners[partitionOf(positionOf(key), partitions)]!
+}
+
+/** Declares the hosts dead, and cancels the other removals once the first has completed. */
+function removeFirst(t: Test, rig: LostHostsRig, at: string, [first, ...others]: readonly string[]): void {
+  for (const name of [first!, ...others]) t.match(rig.removeAsTold(at, name), /^removing/)
+  t.ok(rig.cluster.simulation.runUntil(() => rig.members(at).every(({ name }) => name !== first), 60_000, 1))
+  for (const name of others.toReversed()) rig.remove(at, name, false, 'give-up')
+  rig.run(5_000)
+}
+
+for (const [absence, [goAway, comeBack]] of Object.entries(absences)) {
+  t.test(`a removal gives keys with n = 1 to a dead host, which returns from ${absence} → no read misses them`, async t => {
+    const rig = new LostHostsRig(1, 5)
+    rig.client.setBucket('single', { n: 1 }, 10_000)
+    const candidates = Array.from({ length: 40 }, (_, index) => keyOfText('single', `k${index}`))
+    const inherited = candidates.filter(key => ownersOf(rig, key)[0] === 'h5' && ownersOf(rig, key, 'h1')[0] === 'h4')
+    for (const key of inherited) rig.client.put('h2', key, 'v')
+    const read = () => inherited.map(key => rig.client.values('h2', key, { sloppy: false })?.join() ?? 'unavailable')
+    goAway(rig, 'h4')
+    rig.lose('h1')
+    removeFirst(t, rig, 'h2', ['h1', 'h4'])
+    t.same([...new Set(read())], ['unavailable'])
+
+    comeBack(rig, 'h4')
+    const seen = new Set<string>()
+    for (let round = 0; round < 200; round++) {
+      for (const value of read()) seen.add(value)
+      rig.run(round < 150 ? 10 : 500)
+    }
+    seen.delete('unavailable')
+    t.same([...seen], ['v'])
+    rig.expectService(t, ['h2', 'h3', 'h4', 'h5'])
+  })
+
+  t.test(
+    `I46: a removal gives a majority to two dead hosts, and the heir returns from ${absence} → it has the value`,
+    async t => {
+      const rig = new LostHostsRig(3, 6)
+      const key = keyOfText('voted', 'late')
+      const [removed, holder, behind] = ownersOf(rig, key) as [string, string, string]
+      const heir = ownersOf(rig, key, removed).find(name => name !== holder && name !== behind)!
+      rig.lose(behind)
+      t.equal(rig.client.put(removed, key, 'v')?.kind, 'written')
+      goAway(rig, heir)
+      rig.lose(removed)
+      removeFirst(t, rig, holder, [removed, heir, behind])
+
+      rig.cluster.start(behind)
+      rig.run(downMs)
+      comeBack(rig, heir)
+      t.ok(rig.settles())
+      t.ok(rig.running.includes(heir))
+      rig.lose(holder)
+      t.same(rig.client.values(behind, key), ['v'])
+      t.same(rig.cluster.crashes, [])
+    }
+  )
+}
