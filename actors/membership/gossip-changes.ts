@@ -22,6 +22,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     nowMs: context.now(),
     replicaCounts: replicaCountsIn(state.table, state.cluster?.replicas ?? 0),
     writeQuorums: writeQuorumsIn(state.table),
+    defaultWriteQuorum: context.resources.defaults.w,
     seating: state.cluster,
     isHealingPostponed: postponedMsOf(state) > 0,
     // A view that still waits for the file may open the reads again.

@@ -79,7 +79,7 @@ function hasMostOn(owners: readonly string[], hosts: readonly string[]): boolean
 /**
  * The hosts that are being removed, and that a change gives keys for which such hosts could form a quorum without any other host.
  * @param replicaCounts all values of n that any bucket uses
- * @param writeQuorums all values of w that any bucket sets; a larger w allows a smaller read quorum
+ * @param writeQuorums all values of w that any bucket uses; a larger w allows a smaller read quorum
  */
 export function deadHeirsOf(
   change: Change,

@@ -90,6 +90,7 @@ export function outcomeOf(given: Given): Outcome {
     replicaCounts: given.replicaCounts ?? [n],
     seating: { partitions: 8, replicas: n, placement: 'spread' as const },
     writeQuorums: new Map<number, string>(given.w === undefined ? [] : [[given.w, 'bucket']]),
+    defaultWriteQuorum: 0,
     isHealingPostponed: false
   }
   const step = ringStep({ ...surroundings, uid: at, rows, own, isClosed: reads === 'closed' }, given.event ?? { kind: 'advance' })

@@ -20,6 +20,7 @@ const surroundings = {
   nowMs: 0,
   replicaCounts: [3],
   writeQuorums: new Map<number, string>(),
+  defaultWriteQuorum: 0,
   isHealingPostponed: false
 }
 const advance: RingEvent = { kind: 'advance' }

@@ -1,5 +1,6 @@
 import { assert } from '../../assertion.ts'
 import { isGone, type Member } from '../../membership/membership.ts'
+import { quorumOf } from '../../quorum.ts'
 import { membersIn } from '../../ring/datacenter.ts'
 import type { RingOptions } from '../../ring/ring.ts'
 import { wireOfAll, wireOfJoinPromises, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../wire-version.ts'
@@ -36,6 +37,8 @@ export interface StepInput extends Viewpoint, Pick<RingOfTwoFacts, 'writeQuorums
   readonly nowMs: number
   /** Each n that a bucket has. */
   readonly replicaCounts: readonly number[]
+  /** The w of the buckets that do not set their own; 0 for a majority. */
+  readonly defaultWriteQuorum: number
   /** Not set until this host knows its cluster. */
   readonly seating?: RingOptions | undefined
   readonly isHealingPostponed: boolean
@@ -108,8 +111,9 @@ export class Draft implements StepOutput {
   }
 
   deadHeirsOf(change: Change): readonly Member[] {
-    const { seating, replicaCounts, writeQuorums } = this.input
-    return seating === undefined ? [] : deadHeirsOf(change, this.members, seating, replicaCounts, [...writeQuorums.keys()])
+    const { seating, replicaCounts, writeQuorums, defaultWriteQuorum } = this.input
+    const used = [...writeQuorums.keys(), ...replicaCounts.map(n => Math.min(defaultWriteQuorum || quorumOf(n), n))]
+    return seating === undefined ? [] : deadHeirsOf(change, this.members, seating, replicaCounts, used)
   }
 
   row(uid: number | undefined): Member | undefined {
