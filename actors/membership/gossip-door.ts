@@ -4,6 +4,7 @@ import { differenceOf, misplacementText } from '../../model/membership/misplacem
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
+import { shareRemoval } from './gossip-identity.ts'
 import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { removeRow, setRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
@@ -196,7 +197,13 @@ function turnAway(state: GossipState, { name, uid, version }: Member, reason: st
   refused(state, reason, context)
   if (isFirst(state, `${reason} ${uid} ${version}`))
     context.log.warn({ name, theirs: uid, version }, `refused to let a host join: ${why}`)
-  context.signal(gossipAgentOf(name), { kind: 'gossip-unwelcome', uid, holder: 0, why })
+  context.signal(gossipAgentOf(name), {
+    kind: 'gossip-unwelcome',
+    uid,
+    holder: 0,
+    why,
+    ...(reason === 'removed' && { isRemoved: true as const })
+  })
 }
 
 /**
@@ -245,6 +252,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
 export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelcome'>, context: GossipContext): void {
   if (message.uid !== context.resources.self.uid) return
   state.knockedMs = context.now()
+  if (message.isRemoved === true && state.formerly !== 0) return shareRemoval(state, context)
   if (!isFirst(state, `unwelcome ${message.why}`)) return
   const { name } = context.resources.self
   const advice = message.holder === 0 ? '' : '. Start it under another name, or with the data of the other host'

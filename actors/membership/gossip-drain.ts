@@ -4,8 +4,9 @@ import { haveAllSeen } from '../../model/moves/readiness.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
 import { takeRingEvent } from './gossip-changes.ts'
+import { shutDown } from './gossip-identity.ts'
 import { gossipAgentOf } from './gossip-protocol.ts'
-import { commit, gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
+import { gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
 
 /** A thread that has not replied within this time is asked again. */
 const answerMs = 5_000
@@ -54,7 +55,7 @@ export function takeHints({ drain }: GossipState, { hints, owed = 0, isSettling 
 export function sayFarewell(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   // If it kept running, it and other removed hosts could acknowledge writes that no member ever receives.
-  if (self.state === 'removed') return end(state, context)
+  if (self.state === 'removed') return shutDown(state, context)
   if (self.state !== 'left') return
   // Until one host has confirmed, those that seem down are told too: this host may be the one that is cut off.
   const unaware = state.members.members.filter(member =>
@@ -63,18 +64,10 @@ export function sayFarewell(state: GossipState, context: GossipContext): void {
       : isLivingOther(state, member.uid, context) && !state.farewells.has(member.uid)
   )
   if (unaware.length === 0 || (state.farewells.size > 0 && ++state.farewellRounds >= farewellRoundsMax))
-    return end(state, context)
+    return shutDown(state, context)
   const start = Math.floor(context.random() * unaware.length)
   for (let step = 0; step < Math.min(farewellsPerRound, unaware.length); step++) {
     const { name } = unaware[(start + step) % unaware.length]!
     context.signal(gossipAgentOf(name), { kind: 'gossip-news', gist: gistOf(state, context, self.uid) })
   }
-}
-
-function end(state: GossipState, context: GossipContext): void {
-  if (!state.isEndCommitted) state.file.changed('nothing')
-  state.isEndCommitted = true
-  commit(state)
-  const isHealed = selfOf(state, context).isHealed === true
-  state.file.after('all', () => context.resources.left?.(isHealed), 'left')
 }

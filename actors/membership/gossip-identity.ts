@@ -1,9 +1,13 @@
-import { isGone } from '../../model/membership/membership.ts'
+import { isGone, withState } from '../../model/membership/membership.ts'
 import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
+import { namesakesOf } from '../../model/moves/step/transitions.ts'
 import type { RunPort } from '../ring/system-resources.ts'
 import { commit, type GossipContext, type GossipState, type Outdated, selfOf } from './gossip-state.ts'
 
-/* A host that lacks data which the others expect it to have gives up its uid, and joins again in its own place. */
+/*
+ * How a host's identity ends. If the host lacks data that the others expect it to have, it takes a new uid and joins again in its
+ * own place. If it is no longer a member, it shuts down.
+ */
 
 /**
  * A host that was only frozen or cut off is not held, so it has to check the rows itself. Call this before its threads get a ring:
@@ -41,4 +45,36 @@ export function endRun(state: GossipState): void {
   state.run.isOver = true
   state.run.held ??= state.cluster
   state.cluster = undefined
+}
+
+/** For a host that has let itself in because no member answered. The members may have removed its former identity meanwhile. */
+export function stopIfFormerRemoved(state: GossipState, context: GossipContext): void {
+  const [self, former] = [selfOf(state, context), state.members.get(state.formerly)]
+  const hasLetSelfIn = state.welcomer === context.host && self.standing === 'joining'
+  if (!hasLetSelfIn || former?.state !== 'removed' || former.isHealed === true) return
+  // If the directory is older than the last change of identity, the place of that later identity is still there to take.
+  if (namesakesOf(self, state.members.members).length === 0) shareRemoval(state, context)
+}
+
+/**
+ * The former identity of this host was removed before any member had let the new one in. Deletes may be purged without this host
+ * from then on, so its records must never get back into the cluster.
+ */
+export function shareRemoval(state: GossipState, context: GossipContext): void {
+  if (state.run.isOver) return
+  const fields = { uid: state.uid, formerly: state.formerly }
+  context.log.error(fields, 'this host was removed from the cluster: empty its data directory to let it join again')
+  state.members.set(withState(selfOf(state, context), 'removed'))
+  state.cluster ??= state.remembered?.cluster
+  endRun(state)
+  shutDown(state, context)
+}
+
+/** Saves that this host is gone, so that it cannot start again, and then ends it. */
+export function shutDown(state: GossipState, context: GossipContext): void {
+  if (!state.isEndCommitted) state.file.changed('nothing')
+  state.isEndCommitted = true
+  commit(state)
+  const isHealed = selfOf(state, context).isHealed === true
+  state.file.after('all', () => context.resources.left?.(isHealed), 'left')
 }

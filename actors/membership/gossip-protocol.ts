@@ -193,7 +193,14 @@ export type SwimMessage =
       readonly table: BucketTable
     }
   /** Refuses the host. `holder` is the uid of the living host with the same name; 0 if there is another reason. */
-  | { readonly kind: 'gossip-unwelcome'; readonly uid: number; readonly holder: number; readonly why: string }
+  | {
+      readonly kind: 'gossip-unwelcome'
+      readonly uid: number
+      readonly holder: number
+      readonly why: string
+      /** Set if the host, or its former identity, is no longer a member. */
+      readonly isRemoved?: true | undefined
+    }
 
 /** Handled by the gossip agent of a host: `HOST.system.gossip-agent`. */
 export type GossipMessage =

@@ -6,7 +6,7 @@ import { type HostState, isGone, type Member, successorOf, ringMembers } from '.
 import { beingRemoved, boundEpochOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { isStalled, paceOf } from '../../model/moves/readiness.ts'
 import { movingIn, takeRingEvent } from './gossip-changes.ts'
-import { renewIfDeadHeir } from './gossip-identity.ts'
+import { renewIfDeadHeir, stopIfFormerRemoved } from './gossip-identity.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import {
@@ -26,6 +26,7 @@ export function publish(state: GossipState, context: GossipContext): void {
   state.isPublishing = false
   closeFounding(state)
   renewIfDeadHeir(state, context)
+  stopIfFormerRemoved(state, context)
   const { cluster } = state
   if (cluster === undefined || !state.isSettled || lacksJoinedRows(ringRowsOf(state))) return
   takeRingEvent(state, { kind: 'advance' }, context)

@@ -1,6 +1,7 @@
 // test: slow
 import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
+import { deadHeirsIn } from '../../../model/moves/lost-hosts.ts'
 import { ringOf } from '../../../model/ring/ring.ts'
 import { downMs, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 
@@ -73,3 +74,52 @@ for (const [absence, [goAway, comeBack]] of Object.entries(absences)) {
     }
   )
 }
+
+t.test('a bucket has n = 2, and reads from one owner → the default w makes a single dead host an heir', async t => {
+  const rig = new LostHostsRig(1, 5)
+  rig.client.setBucket('pairs', { n: 2, r: 1 }, 10_000)
+  const key = keyOfText('pairs', 'k')
+  const [removed, holder] = ownersOf(rig, key) as [string, string]
+  const heir = ownersOf(rig, key, removed).find(name => name !== holder)!
+  rig.lose(removed, heir)
+  removeFirst(t, rig, holder, [removed, heir])
+  t.same([...deadHeirsIn(rig.cluster.machine(holder).saved!.members)], [rig.cluster.machine(heir).uid])
+})
+
+for (const [how, awayMs] of [
+  ['is refused', 5_000],
+  ['has let itself in', 30_000]
+] as const)
+  t.test(`an heir is removed while it takes a new uid, and ${how} → it shuts down, and cannot start again`, async t => {
+    const rig = new LostHostsRig(1, 5)
+    const { cluster } = rig
+    rig.client.setBucket('single', { n: 1 }, 10_000)
+    const { uid } = cluster.machine('h4')
+    rig.lose('h1', 'h4')
+    removeFirst(t, rig, 'h2', ['h1', 'h4'])
+    cluster.start('h4')
+    t.ok(cluster.simulation.runUntil(() => cluster.machine('h4').uid !== uid, 10_000, 0.05))
+    cluster.network.partition([['h4'], ['h2', 'h3', 'h5']])
+    t.match(rig.removeAsTold('h2', 'h4'), /^removing/)
+    rig.run(awayMs)
+    cluster.network.heal()
+    rig.run(downMs)
+    t.same(rig.running, ['h2', 'h3', 'h5'])
+    t.equal(cluster.machine('h4').saved!.members.find(row => row.uid === cluster.machine('h4').uid)?.state, 'removed')
+    t.same(cluster.crashes, [])
+  })
+
+t.test('a copy that predates the last new uid lets itself in, and hears that its own uid was removed → it stays', async t => {
+  const rig = new LostHostsRig(1, 3)
+  const { cluster } = rig
+  const copy = cluster.backUp('h3')
+  rig.putBack('h3')
+  t.ok(rig.settles())
+  rig.lose('h3')
+  rig.putBack('h3', copy)
+  t.ok(cluster.simulation.runUntil(() => cluster.machine('h3').uid !== copy.uid, 10_000, 0.05))
+  cluster.network.partition([['h3'], ['h1', 'h2']])
+  rig.run(30_000)
+  cluster.network.heal()
+  rig.expectService(t, ['h1', 'h2', 'h3'])
+})
