@@ -15,7 +15,7 @@ import { commit, type GossipContext, type GossipState, type Outdated, selfOf } f
  */
 export function renewIfDeadHeir(state: GossipState, context: GossipContext): void {
   const { run: port } = context.resources
-  if (port === undefined || state.cluster === undefined || isGone(selfOf(state, context).state)) return
+  if (port === undefined || state.cluster === undefined) return
   if (deadHeirsIn(state.members.members).has(state.uid))
     giveUpIdentity(state, port, { witness: undefined, isDeadHeir: true }, context)
 }
@@ -26,6 +26,8 @@ export function giveUpIdentity(
   { witness, isDeadHeir }: Outdated,
   context: GossipContext
 ): void {
+  // A new uid must not get a removed host back into the cluster.
+  if (isGone(selfOf(state, context).state)) return
   context.log.warn(
     { uid: state.uid, witness: witness?.name },
     isDeadHeir

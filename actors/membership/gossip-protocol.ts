@@ -172,8 +172,8 @@ export type SwimMessage =
       readonly table?: BucketTable | undefined
       /** For `outdated`: the run that the directory lacks. */
       readonly later?: HostRun | undefined
-      /** For `outdated`: set if the reason is that the host has gained keys while it was declared dead. */
-      readonly isDeadHeir?: true | undefined
+      /** For `outdated`: the host's uid, if the reason is that it has gained keys while it was declared dead. */
+      readonly deadHeir?: number | undefined
       /** For `outdated` the sender's row, and for `gone` the receiver's. */
       readonly members?: readonly Member[]
     }

@@ -123,3 +123,16 @@ t.test('a copy that predates the last new uid lets itself in, and hears that its
   cluster.network.heal()
   rig.expectService(t, ['h1', 'h2', 'h3'])
 })
+
+t.test('a verdict about an heir arrives after it has taken a new uid → it takes no further one', async t => {
+  const rig = new LostHostsRig(1, 5)
+  const { cluster } = rig
+  rig.client.setBucket('single', { n: 1 }, 10_000)
+  rig.lose('h1', 'h4')
+  removeFirst(t, rig, 'h2', ['h1', 'h4'])
+  const uids = new Set([cluster.machine('h4').uid])
+  cluster.network.setLinkWeather('h3', 'h4', { delayMinMs: 900, delayMaxMs: 1_000 })
+  cluster.start('h4')
+  cluster.simulation.runUntil(() => uids.add(cluster.machine('h4').uid).size > 2, 10_000, 1)
+  t.equal(uids.size, 2)
+})
