@@ -1,3 +1,4 @@
+// test: seconds 300
 import t from 'tap'
 import { exactnessOf } from '../../bench/busy-key/counting.ts'
 import { checkedCalls, orderOf } from '../../bench/everyday/calls.ts'
