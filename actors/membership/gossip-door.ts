@@ -16,6 +16,7 @@ import {
   type GossipState,
   isFirst,
   isLivingOther,
+  patiencePeriods,
   publishSoon,
   ringRowsOf,
   selfOf
@@ -26,8 +27,6 @@ import { ringKeeperOf } from './ring-keeper-protocol.ts'
 const answersWanted = 4
 /** How long a lone founder keeps asking whether it belongs to another cluster, unless it waits for founding hosts. */
 const founderMs = 60_000
-/** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
-const patiencePeriods = 20
 /** Periods within which two hosts that hear each other have compared their views. */
 const learningPeriods = 4
 
@@ -215,6 +214,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   const own = state.cluster ?? state.run.held
   if (message.uid !== uid || state.run.isOver) return
   state.welcomer = message.from
+  if (message.from !== context.host) state.welcomedMs = context.now()
   if (own?.id === message.cluster.id) return
   if (own !== undefined && !state.isFounder)
     return isAstray(state, context) ? metForeigner(state, message.from, message.cluster.id, context) : undefined
@@ -252,7 +252,11 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
 export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelcome'>, context: GossipContext): void {
   if (message.uid !== context.resources.self.uid) return
   state.knockedMs = context.now()
-  if (message.isRemoved === true && state.formerly !== 0) return shareRemoval(state, context)
+  if (message.isRemoved === true && state.formerly !== 0) {
+    // A host that has been let in meanwhile goes by the rows.
+    if (state.cluster === undefined) shareRemoval(state, context)
+    return
+  }
   if (!isFirst(state, `unwelcome ${message.why}`)) return
   const { name } = context.resources.self
   const advice = message.holder === 0 ? '' : '. Start it under another name, or with the data of the other host'

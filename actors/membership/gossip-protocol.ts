@@ -59,6 +59,8 @@ export interface ClusterState {
   readonly outage?: Outage | undefined
   /** Only with the setting `replaces`. Releases up to 0.9.0 ignore it. */
   readonly succession?: Succession | undefined
+  /** This host's former uid, for as long as the members may not know its new one. Releases up to 0.9.0 ignore it. */
+  readonly formerly?: number | undefined
 }
 
 /**
@@ -172,8 +174,10 @@ export type SwimMessage =
       readonly table?: BucketTable | undefined
       /** For `outdated`: the run that the directory lacks. */
       readonly later?: HostRun | undefined
-      /** For `outdated`: the host's uid, if the reason is that it has gained keys while it was declared dead. */
-      readonly deadHeir?: number | undefined
+      /** For `outdated`: the uid that the host has to give up. Releases up to 0.9.0 do not say. */
+      readonly uid?: number
+      /** For `outdated`: set if the reason is that the host has gained keys while it was declared dead. */
+      readonly isDeadHeir?: true
       /** For `outdated` the sender's row, and for `gone` the receiver's. */
       readonly members?: readonly Member[]
     }

@@ -186,7 +186,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   const ours = own?.history.at(-1)
   const knocks = hello.isKnock === true
   if (own === undefined || ours === undefined || own.cluster === '' || theirs.id === ours.id) return !knocks
-  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'deadHeir' | 'members' | 'table'> = {}): true => {
+  const answer = (verdict: Verdict['verdict'], more: Partial<Verdict> = {}): true => {
     const gist = { ...gistOf(state, context), cluster: own.cluster }
     const away = own.isHeld ? [] : [...state.down, ...state.suspected.keys()]
     // A message to this host's own name would not leave the process.
@@ -208,11 +208,11 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   if (isGoneHere && row.isHealed === true) return answer('gone', { members: [row] })
   if (isGoneHere || (known !== undefined && lacksRun(claim.history, known))) {
     state.figures.refused('old-directory').add()
-    return answer('outdated', { later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })
+    return answer('outdated', { uid: member.uid, later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })
   }
   if (deadHeirsIn(state.members.members).has(member.uid)) {
     state.figures.refused('dead-heir').add()
-    return answer('outdated', { deadHeir: member.uid, members: [selfOf(state, context)] })
+    return answer('outdated', { uid: member.uid, isDeadHeir: true, members: [selfOf(state, context)] })
   }
   if (claim.stage === 'asking')
     return answer('passed', claim.isHeld && claim.table !== state.tableDigest ? { table: state.table } : {})
@@ -230,7 +230,7 @@ export function takeVerdict(state: GossipState, message: Verdict, context: Gossi
   const { run: port } = context.resources
   const { run } = state
   if (port === undefined || run.isOver || message.run !== currentOf(port).id) return
-  const { verdict, gist, later, deadHeir, members = [] } = message
+  const { verdict, gist, later, uid: judged = state.uid, isDeadHeir = false, members = [] } = message
   switch (verdict) {
     case 'copy':
       return refuseCopy(state, port, context)
@@ -244,8 +244,8 @@ export function takeVerdict(state: GossipState, message: Verdict, context: Gossi
       return release(state, context)
     case 'outdated':
       // The verdict may be about an earlier tick, or about a uid that this run has already given up.
-      if ((later !== undefined && !lacksRun(port.history(), later)) || (deadHeir ?? state.uid) !== state.uid) return
-      run.outdated = { witness: members[0], isDeadHeir: deadHeir !== undefined }
+      if ((later !== undefined && !lacksRun(port.history(), later)) || judged !== state.uid) return
+      run.outdated = { witness: members[0], isDeadHeir }
       // A held host waits for the next round: the later run may still be alive, which makes this one a copy.
       if (run.held === undefined) giveUpIdentity(state, port, run.outdated, context)
       return

@@ -149,14 +149,16 @@ export interface GossipState {
   isFounder: boolean
   /** Whether this host knows all members. A new host does not until it has been told. */
   isSettled: boolean
-  /** Uid of this host before it lost its data; 0 if it did not, or does not know. */
-  readonly formerly: number
+  /** The former uid of this host; 0 if it has none or does not know it, and once a member is known to have the new row. */
+  formerly: number
   /** What a host with a new identity remembers of its cluster. */
   readonly remembered: ClusterState | undefined
   /** Since when this host has asked to be let in without being refused. */
   knockedMs: number
   /** The host that let this one in; '' if it did not have to ask. */
   welcomer: string
+  /** When a member last let this host in; undefined if none has since the start. */
+  welcomedMs: number | undefined
   /** Whether a change affects the ring. */
   isRingStale: boolean
   isViewStale: boolean
@@ -281,6 +283,9 @@ const freshPeriods = 5
 /** After this many probes in a row that only succeeded through others, the direct connection counts as broken. */
 const missesMax = 2
 
+/** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
+export const patiencePeriods = 20
+
 /** The address on which every gossip agent listens, so that a host that knows no other can find them. */
 export const everybody: Ref<SwimMessage> = gossipAgentOf('all')
 
@@ -354,6 +359,7 @@ function stateToSave(
     run,
     farewells,
     present,
+    formerly,
     healing: { outage },
     successor: { succession }
   }: GossipState,
@@ -370,7 +376,8 @@ function stateToSave(
     table,
     ...(runs.length === 0 ? {} : { runs }),
     ...(outage && { outage }),
-    ...(succession && { succession })
+    ...(succession && { succession }),
+    ...(formerly !== 0 && members.get(own)?.standing === 'joining' && { formerly })
   }
   return promised === undefined ? state : { ...state, promised }
 }

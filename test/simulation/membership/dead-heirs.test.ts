@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
 import { deadHeirsIn } from '../../../model/moves/lost-hosts.ts'
 import { ringOf } from '../../../model/ring/ring.ts'
+import type { Machine } from '../../../simulation/cluster/simulated-cluster.ts'
 import { downMs, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 
 type Act = (rig: LostHostsRig, host: string) => void
@@ -86,26 +87,42 @@ t.test('a bucket has n = 2, and reads from one owner → the default w makes a s
   t.same([...deadHeirsIn(rig.cluster.machine(holder).saved!.members)], [rig.cluster.machine(heir).uid])
 })
 
-for (const [how, awayMs] of [
-  ['is refused', 5_000],
-  ['has let itself in', 30_000]
-] as const)
+const isNewUidSaved = ({ saved, uid }: Machine): boolean => saved!.members.some(row => row.uid === uid)
+
+for (const [how, { isWelcomed = false, awayMs = 30_000, restarts = false }] of Object.entries<{
+  isWelcomed?: boolean
+  awayMs?: number
+  restarts?: boolean
+}>({
+  'is refused': { awayMs: 5_000 },
+  'has let itself in': {},
+  'has let itself in and restarted': { restarts: true },
+  'was cut off right after its welcome': { isWelcomed: true },
+  'was cut off right after its welcome, and restarted': { isWelcomed: true, restarts: true }
+}))
   t.test(`an heir is removed while it takes a new uid, and ${how} → it shuts down, and cannot start again`, async t => {
     const rig = new LostHostsRig(1, 5)
     const { cluster } = rig
+    const [machine, others] = [cluster.machine('h4'), ['h2', 'h3', 'h5']]
     rig.client.setBucket('single', { n: 1 }, 10_000)
-    const { uid } = cluster.machine('h4')
+    const { uid } = machine
     rig.lose('h1', 'h4')
     removeFirst(t, rig, 'h2', ['h1', 'h4'])
+    for (const other of others) cluster.network.setLinkWeather('h4', other, { delayMinMs: 100, delayMaxMs: 101 })
     cluster.start('h4')
-    t.ok(cluster.simulation.runUntil(() => cluster.machine('h4').uid !== uid, 10_000, 0.05))
-    cluster.network.partition([['h4'], ['h2', 'h3', 'h5']])
+    t.ok(cluster.simulation.runUntil(() => (isWelcomed ? isNewUidSaved(machine) : true) && machine.uid !== uid, 10_000, 0.05))
+    cluster.network.partition([['h4'], others])
     t.match(rig.removeAsTold('h2', 'h4'), /^removing/)
     rig.run(awayMs)
+    t.notOk(cluster.machine('h2').saved!.members.some(row => row.uid === machine.uid))
+    if (restarts) {
+      cluster.kill('h4', true)
+      cluster.start('h4')
+    }
     cluster.network.heal()
     rig.run(downMs)
-    t.same(rig.running, ['h2', 'h3', 'h5'])
-    t.equal(cluster.machine('h4').saved!.members.find(row => row.uid === cluster.machine('h4').uid)?.state, 'removed')
+    t.same(rig.running, others)
+    t.equal(machine.saved!.members.find(row => row.uid === machine.uid)?.state, 'removed')
     t.same(cluster.crashes, [])
   })
 
@@ -134,5 +151,19 @@ t.test('a verdict about an heir arrives after it has taken a new uid → it take
   cluster.network.setLinkWeather('h3', 'h4', { delayMinMs: 900, delayMaxMs: 1_000 })
   cluster.start('h4')
   cluster.simulation.runUntil(() => uids.add(cluster.machine('h4').uid).size > 2, 10_000, 1)
+  t.equal(uids.size, 2)
+})
+
+t.test('a verdict about a uid that is gone arrives after the old copy has taken a new one → it takes no further one', async t => {
+  const rig = new LostHostsRig(1, 3)
+  const { cluster } = rig
+  const copy = cluster.backUp('h3')
+  rig.putBack('h3')
+  t.ok(rig.settles())
+  rig.lose('h3')
+  cluster.network.setLinkWeather('h2', 'h3', { delayMinMs: 900, delayMaxMs: 1_000 })
+  const uids = new Set([copy.uid])
+  rig.putBack('h3', copy)
+  cluster.simulation.runUntil(() => uids.add(cluster.machine('h3').uid).size > 2, 10_000, 1)
   t.equal(uids.size, 2)
 })
