@@ -23,7 +23,6 @@ import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelc
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
 import { type AgentMessage, gatedContext, GossipFile, keptFields } from './gossip-file.ts'
 import { healingAtStart, healingRound, observeHealing } from './gossip-healing.ts'
-import { confirmAdmission } from './gossip-identity.ts'
 import { measureDisk, takeDisk } from './gossip-room.ts'
 import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
@@ -177,7 +176,6 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     remembered: isMember ? undefined : known,
     knockedMs: context.now(),
     welcomer: '',
-    welcomedMs: undefined,
     isRingStale: true,
     isViewStale: true,
     file: new GossipFile(),
@@ -405,7 +403,6 @@ function hear(state: GossipState, { kind, gist }: Extract<SwimMessage, { gist: G
   for (const brief of gist.news) if (!takeBrief(state, brief, 'news', context)) lacksRows = true
   const isComparing = kind === 'gossip-sync' || kind === 'gossip-rows'
   if (gist.view !== state.members.digest) syncWith(state, gist.from, lacksRows && !isComparing ? 'soon' : 'routine', context)
-  else confirmAdmission(state, context)
   if (gist.table !== state.tableDigest && context.now() >= state.nextTableMs) {
     state.nextTableMs = context.now() + context.resources.gossip.periodMs
     tellTable(state, gist.from, true, context)

@@ -3,6 +3,7 @@ import { doubtfulZoneOf, type Misplacement, unknownDatacenterOf } from '../../mo
 import { differenceOf, misplacementText } from '../../model/membership/misplacement-words.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
+import { lastNamed } from '../../model/moves/step/transitions.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import { shareRemoval } from './gossip-identity.ts'
 import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
@@ -16,7 +17,6 @@ import {
   type GossipState,
   isFirst,
   isLivingOther,
-  patiencePeriods,
   publishSoon,
   ringRowsOf,
   selfOf
@@ -27,6 +27,8 @@ import { ringKeeperOf } from './ring-keeper-protocol.ts'
 const answersWanted = 4
 /** How long a lone founder keeps asking whether it belongs to another cluster, unless it waits for founding hosts. */
 const founderMs = 60_000
+/** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
+const patiencePeriods = 20
 /** Periods within which two hosts that hear each other have compared their views. */
 const learningPeriods = 4
 
@@ -180,11 +182,6 @@ function turnAwayMisplaced(state: GossipState, member: Member, misplacement: Mis
   turnAway(state, member, 'datacenter', `${differenceOf(misplacement)}: ${misplacementText(misplacement).remedy}`, context)
 }
 
-/** The latest identity with this name, whether or not it is gone. */
-function lastNamed(name: string, members: readonly Member[]): Member | undefined {
-  return members.filter(member => member.name === name).sort((a, b) => b.incarnation - a.incarnation)[0]
-}
-
 /** Whether the last host with this name and address had been let in, and lost its place only through healing. */
 function isBackAfterHealing({ name, route }: Member, others: readonly Member[]): boolean {
   const last = lastNamed(name, others)
@@ -214,7 +211,6 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   const own = state.cluster ?? state.run.held
   if (message.uid !== uid || state.run.isOver) return
   state.welcomer = message.from
-  if (message.from !== context.host) state.welcomedMs = context.now()
   if (own?.id === message.cluster.id) return
   if (own !== undefined && !state.isFounder)
     return isAstray(state, context) ? metForeigner(state, message.from, message.cluster.id, context) : undefined

@@ -1,16 +1,9 @@
 import { isGone, withState } from '../../model/membership/membership.ts'
 import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
-import { namesakesOf } from '../../model/moves/step/transitions.ts'
+import { isDismissed } from '../../model/moves/step/transitions.ts'
 import type { RunPort } from '../ring/system-resources.ts'
-import {
-  commit,
-  type GossipContext,
-  type GossipState,
-  type Outdated,
-  patiencePeriods,
-  publishSoon,
-  selfOf
-} from './gossip-state.ts'
+import { commit, type GossipContext, type GossipState, type Outdated, selfOf } from './gossip-state.ts'
+import { sendRows } from './gossip-sync.ts'
 
 /*
  * How a host's identity ends. If the host lacks data that the others expect it to have, it takes a new uid and joins again in its
@@ -57,39 +50,25 @@ export function endRun(state: GossipState): void {
   state.cluster = undefined
 }
 
-/** Call this when another host has the same view. If a member has let this host in, the cluster now knows its new identity. */
-export function confirmAdmission(state: GossipState, context: GossipContext): void {
-  if (state.formerly === 0 || state.welcomedMs === undefined || !state.isSettled) return
-  stopIfFormerRemoved(state, context)
-  state.formerly = 0
-  state.file.changed('nothing')
-  publishSoon(state, context)
-}
-
-/**
- * For a host that has let itself in because no member answered, or that was cut off right after its welcome. The members may have
- * removed its former identity without knowing of the new one.
- */
+/** The members may remove a host while it rejoins under a new identity, and need not even know of that identity. */
 export function stopIfFormerRemoved(state: GossipState, context: GossipContext): void {
-  const [self, former] = [selfOf(state, context), state.members.get(state.formerly)]
-  // A former identity that only waited had no records.
-  if (self.standing !== 'joining' || former?.state !== 'removed' || former.isHealed === true || former.isWaiting === true) return
-  // Its own arrival can cause the removal, as when a whole datacenter is refilled.
-  const sinceMs = context.now() - patiencePeriods * context.resources.gossip.periodMs
-  if (!state.isSettled || (state.welcomedMs !== undefined && state.welcomedMs > sinceMs)) return
-  // If the directory is older than the last change of identity, the place of that later identity is still there to take.
-  if (namesakesOf(self, state.members.members).length === 0) shareRemoval(state, context)
+  const self = selfOf(state, context)
+  const isRejoining = state.formerly !== 0 && state.isSettled && self.standing === 'joining' && !isGone(self.state)
+  if (isRejoining && isDismissed(self, state.formerly, state.members.members)) shareRemoval(state, context)
 }
 
 /**
- * The former identity of this host was removed before any member knew of the new one. Deletes may be purged without this host
- * from then on, so its records must never get back into the cluster.
+ * The former identity of this host was removed before the new one had joined. Deletes may be purged without this host from then
+ * on, so its records must never get back into the cluster.
  */
 export function shareRemoval(state: GossipState, context: GossipContext): void {
   if (state.run.isOver) return
   const fields = { uid: state.uid, formerly: state.formerly }
   context.log.error(fields, 'this host was removed from the cluster: empty its data directory to let it join again')
   state.members.set(withState(selfOf(state, context), 'removed'))
+  // Members that know of the new identity would wait for its join.
+  if (state.cluster !== undefined)
+    for (const other of state.members.members) if (!isGone(other.state)) sendRows(state, other.name, [state.uid], [], context)
   state.cluster ??= state.remembered?.cluster
   endRun(state)
   shutDown(state, context)

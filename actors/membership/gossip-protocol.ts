@@ -59,7 +59,7 @@ export interface ClusterState {
   readonly outage?: Outage | undefined
   /** Only with the setting `replaces`. Releases up to 0.9.0 ignore it. */
   readonly succession?: Succession | undefined
-  /** This host's former uid, for as long as the members may not know its new one. Releases up to 0.9.0 ignore it. */
+  /** This host's former uid, until it has joined under its new one. Releases up to 0.9.0 ignore it. */
   readonly formerly?: number | undefined
 }
 

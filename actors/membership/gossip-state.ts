@@ -149,16 +149,14 @@ export interface GossipState {
   isFounder: boolean
   /** Whether this host knows all members. A new host does not until it has been told. */
   isSettled: boolean
-  /** The former uid of this host; 0 if it has none or does not know it, and once a member is known to have the new row. */
-  formerly: number
+  /** The uid that this host's directory had before; 0 if there is none. A restart keeps it only while the host is joining. */
+  readonly formerly: number
   /** What a host with a new identity remembers of its cluster. */
   readonly remembered: ClusterState | undefined
   /** Since when this host has asked to be let in without being refused. */
   knockedMs: number
   /** The host that let this one in; '' if it did not have to ask. */
   welcomer: string
-  /** When a member last let this host in; undefined if none has since the start. */
-  welcomedMs: number | undefined
   /** Whether a change affects the ring. */
   isRingStale: boolean
   isViewStale: boolean
@@ -282,9 +280,6 @@ const recentMax = 64
 const freshPeriods = 5
 /** After this many probes in a row that only succeeded through others, the direct connection counts as broken. */
 const missesMax = 2
-
-/** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
-export const patiencePeriods = 20
 
 /** The address on which every gossip agent listens, so that a host that knows no other can find them. */
 export const everybody: Ref<SwimMessage> = gossipAgentOf('all')

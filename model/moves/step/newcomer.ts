@@ -6,7 +6,7 @@ import { bySeatingTurn, hasOwnName, isListed, needsSeat } from '../joint-join.ts
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
 import { changesOf, deputyOf, hasPromised, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
-import { begin, namesakesOf, regroup, removedRow, renewed, without } from './transitions.ts'
+import { begin, namesakesOf, regroup, renewed, supersede, without } from './transitions.ts'
 
 /** How long a leader that has its own data still takes newcomers in. Each of them makes the group wait for another copy. */
 const lateJoinersMs = 30_000
@@ -83,7 +83,7 @@ function buryDatacenter(draft: Draft): void {
   const { dc, founds } = draft.input
   if (!founds || !isToBeRefilled(draft.rows, dc)) return
   const dead = draft.members.filter(row => row.standing !== 'joining' && row.state === 'down')
-  for (const member of dead) draft.write(removedRow(member, draft.rows))
+  for (const member of dead) supersede(draft, member)
   const fields = { dc, hosts: dead.map(({ name }) => name) }
   draft.log('warn', 'all hosts of this datacenter have lost their disks: restoring it from the other datacenters', fields)
 }

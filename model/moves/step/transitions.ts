@@ -10,7 +10,7 @@ import {
 } from '../../membership/membership.ts'
 import { isPlacedAlike } from '../../ring/ring.ts'
 import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
-import { finalDeathsOf } from '../lost-hosts.ts'
+import { deathIn, finalDeathsOf } from '../lost-hosts.ts'
 import { isBeingHealed } from '../plan.ts'
 import { type Change, inPlaceOf, isHealing, ticketOf } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
@@ -138,7 +138,7 @@ export function end(draft: Draft, change: Change): void {
       const former = group === undefined ? namesakesOf(self, draft.members) : []
       if (group === undefined) draft.write(withStanding(row, 'up'))
       else for (const each of draft.members) if (isNewcomer(each) && isListed(each, group)) draft.write(asJoined(each, group))
-      for (const member of former) draft.write(removedRow(member, draft.rows))
+      for (const member of former) supersede(draft, member)
       const fields = group === undefined ? { replaces: former.map(({ uid }) => uid) } : { hosts: group.length }
       draft.log('info', 'this host has taken its place on the ring', fields)
       return resumeLeave(draft, former)
@@ -195,6 +195,26 @@ export function removedRow(member: Member, rows: readonly Member[]): Member {
   return withState(isHealed ? { ...member, isHealed } : member, 'removed')
 }
 
+/**
+ * Removes an identity only because its host has come back under a later one. The row records that by listing itself as dead, which
+ * earlier releases pass on and ignore.
+ */
+export function supersede(draft: Draft, member: Member): void {
+  const { uid, incarnation, dead = [] } = member
+  const removed = removedRow(member, draft.rows)
+  draft.write(draft.support.deaths ? withDeaths(removed, [...dead, { uid, incarnation, order: 'replace' }]) : removed)
+}
+
+/** Whether the host that is joining as `self` has left or was removed under an earlier identity, and must not come back. */
+export function isDismissed(self: Member, formerly: number, members: readonly Member[]): boolean {
+  if (namesakesOf(self, members).length > 0) return false
+  // The directory may be older than the last identity that owned partitions.
+  const earlier = members.filter(({ uid, standing }) => uid === formerly || standing !== 'joining')
+  const last = lastNamed(self.name, earlier)
+  // An identity that only waited had no records.
+  return last !== undefined && last.isHealed !== true && last.isWaiting !== true && deathIn(last, last.uid) === undefined
+}
+
 /** The row of a host that an operator has removed. It does not say that healing took the host out, and wins over one that does. */
 export function expelledRow(member: Member): Member {
   assert(member.state === 'down' || isGone(member.state), 'only a host that is down is removed')
@@ -204,6 +224,11 @@ export function expelledRow(member: Member): Member {
 /** The other members with the name of this one. */
 export function namesakesOf(self: Member, members: readonly Member[]): readonly Member[] {
   return members.filter(({ name, uid, state }) => name === self.name && uid !== self.uid && !isGone(state))
+}
+
+/** The latest identity with this name, whether or not it is gone. */
+export function lastNamed(name: string, members: readonly Member[]): Member | undefined {
+  return members.filter(member => member.name === name).sort((a, b) => b.incarnation - a.incarnation)[0]
 }
 
 /** The same row with a new incarnation, so that earlier suspicions no longer apply. */

@@ -123,6 +123,11 @@ for (const [how, { isWelcomed = false, awayMs = 30_000, restarts = false }] of O
     rig.run(downMs)
     t.same(rig.running, others)
     t.equal(machine.saved!.members.find(row => row.uid === machine.uid)?.state, 'removed')
+    t.same(
+      rig.members('h2').map(({ name }) => name),
+      others,
+      'no change of the ring has to wait for it'
+    )
     t.same(cluster.crashes, [])
   })
 
@@ -166,4 +171,42 @@ t.test('a verdict about a uid that is gone arrives after the old copy has taken 
   rig.putBack('h3', copy)
   cluster.simulation.runUntil(() => uids.add(cluster.machine('h3').uid).size > 2, 10_000, 1)
   t.equal(uids.size, 2)
+})
+
+t.test('an old copy is let in by a host that is cut off, and both have been removed → both shut down', async t => {
+  const rig = new LostHostsRig(1, 5)
+  const { cluster } = rig
+  const others = ['h1', 'h2', 'h3']
+  const copy = cluster.backUp('h4')
+  rig.run(15_000)
+  cluster.network.partition([others, ['h4', 'h5']])
+  rig.lose('h4')
+  for (const name of ['h4', 'h5']) rig.removeAsTold('h2', name)
+  t.ok(cluster.simulation.runUntil(() => rig.members('h2').length === others.length, 120_000, 100))
+  cluster.restore('h4', copy)
+  cluster.startAnyway('h4')
+  rig.run(30_000)
+  t.not(cluster.machine('h4').uid, copy.uid)
+  cluster.network.heal()
+  rig.run(downMs)
+  t.same(rig.running, others)
+  t.ok(rig.settles())
+})
+
+t.test('all hosts of a datacenter start from old copies, and are cut off for a while → none counts as removed', async t => {
+  const rig = new LostHostsRig(1, 3, { datacenters: 2 })
+  const { cluster } = rig
+  const hosts = rig.running
+  const restored = hosts.slice(3)
+  const copies = restored.map(name => cluster.backUp(name))
+  rig.run(15_000)
+  rig.lose(...restored)
+  for (const [at, name] of restored.entries()) rig.putBack(name, copies[at])
+  rig.run(200)
+  cluster.network.partition([hosts.slice(0, 3), restored])
+  rig.run(15_000)
+  cluster.network.heal()
+  t.ok(rig.settles())
+  t.same(rig.running, hosts)
+  for (const [at, name] of restored.entries()) t.not(cluster.machine(name).uid, copies[at]!.uid)
 })
