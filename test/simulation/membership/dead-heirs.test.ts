@@ -178,6 +178,9 @@ t.test('an old copy is let in by a host that is cut off, and both have been remo
   const { cluster } = rig
   const others = ['h1', 'h2', 'h3']
   const copy = cluster.backUp('h4')
+  // Every other host records the new run.
+  cluster.kill('h4', true)
+  cluster.start('h4')
   rig.run(15_000)
   cluster.network.partition([others, ['h4', 'h5']])
   rig.lose('h4')
