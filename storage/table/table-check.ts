@@ -243,14 +243,21 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
     const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     const size = bytesIn([], paths)
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
-    let [errorText, hasOpened] = ['', false]
-    child.stdout.on('data', () => (hasOpened = true))
+    let [errorText, output] = ['', '']
+    const announcedStatus = (): string | undefined => /^status (\d+)\n/m.exec(output)?.[1]
+    child.stdout.on('data', (chunk: Buffer) => {
+      output += chunk.toString()
+      if (announcedStatus() !== undefined) child.kill('SIGKILL')
+    })
     child.stderr.on('data', (chunk: Buffer) => {
       if (errorText.length < 2000) errorText += chunk.toString()
     })
     child.on('error', error => resolve({ why: `the check of the table could not be started: ${error.message}`, isProof: false }))
-    child.on('close', (code, signal) => {
+    child.on('close', (exitCode, exitSignal) => {
       clearTimeout(timer)
+      const announced = announcedStatus()
+      const [code, signal] = announced === undefined ? [exitCode, exitSignal] : [Number(announced), null]
+      const hasOpened = output.includes('opened')
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
         .filter(Boolean)
         .join(': ')

@@ -11,11 +11,17 @@ for (const path of process.argv.slice(2)) {
   const damage = damageOf(table)
   if (damage !== undefined) {
     writeSync(2, damage)
-    process.exit(damagedStatus)
+    end(damagedStatus)
   }
   await table.close()
 }
-process.exit(0)
+end(0)
+
+/** Node can deadlock in `process.exit` while V8 is compiling in the background, so the parent must not depend on the exit. */
+function end(status: number): never {
+  writeSync(1, `status ${status}\n`)
+  process.exit(status)
+}
 
 function damageOf(table: Table): string | undefined {
   let pairs = 0

@@ -353,6 +353,23 @@ void t.test('table: its last pages were never written, since nothing needs them 
   t.equal(await walkTable(harness.directory), undefined)
 })
 
+void t.test('table check: its process hangs while it exits → the result counts', async t => {
+  const harness = new LmdbHarness({ sealAfterMs: 10 })
+  t.teardown(() => harness.end())
+  await (await harness.open()).close()
+  await harness.writer!.close()
+  // The only kind of preload that the process inherits.
+  const [preload, mark] = [join(harness.directory, '.pnp.cjs'), join(harness.directory, 'preloaded')]
+  writeFileSync(
+    preload,
+    `require('node:fs').writeFileSync(${JSON.stringify(mark)}, '')
+    process.on('exit', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))`
+  )
+  t.intercept(process, 'env', { value: { ...process.env, NODE_OPTIONS: `--require ${preload}` } })
+  t.equal(await walkTable(harness.directory), undefined)
+  t.ok(statSync(mark).isFile())
+})
+
 void t.test('table check: run as a process on a missing table → it fails and says so', t => {
   t.throws(
     () =>
