@@ -13,7 +13,16 @@ import {
   withState
 } from '../../model/membership/membership.ts'
 import { decodeArrived, decodeSeen } from '../../model/moves/ring-change.ts'
-import { assertTransition, expelledRow, removedRow, withDeaths, without } from '../../model/moves/step/transitions.ts'
+import {
+  assertTransition,
+  asSuperseded,
+  expelledRow,
+  isSuperseded,
+  removedRow,
+  withDeaths,
+  without
+} from '../../model/moves/step/transitions.ts'
+import { wireOfSupersededRows } from '../../model/wire-version.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import { holdsOfRow } from './gossip-file.ts'
 import {
@@ -24,6 +33,7 @@ import {
   isFresh,
   publishSoon,
   selfOf,
+  speaks,
   spreadSoon
 } from './gossip-state.ts'
 
@@ -98,9 +108,10 @@ function admitGroup(state: GossipState, group: readonly Joiner[], context: Gossi
   }
 }
 
-/** Takes another host out of the cluster for good. */
+/** Takes another identity of this host out of the cluster for good. */
 export function removeRow(state: GossipState, member: Member, context: GossipContext): void {
-  setRow(state, removedRow(member, state.members.members), undefined, context)
+  const removed = removedRow(member, state.members.members)
+  setRow(state, speaks(state, wireOfSupersededRows) ? asSuperseded(removed) : removed, undefined, context)
 }
 
 /** Logs one line for each event in another host's life, whether this host has seen it or heard of it. */
@@ -269,6 +280,12 @@ export function takeRow(
     // An operator and healing have both taken the host out. The operator's word counts.
     const later = compareMembers(known, member) < 0 ? member : known
     if (later.isHealed === true) return setRow(state, expelledRow(later), undefined, context)
+  }
+  if (known?.state === 'removed' && member.state === 'removed' && isSuperseded(known) !== isSuperseded(member)) {
+    // An operator has removed a datacenter while it was cut off and refilling itself.
+    const later = compareMembers(known, member) < 0 ? member : known
+    const other = later === known ? member : known
+    if (isSuperseded(later)) return setRow(state, { ...other, incarnation: later.incarnation + 1 }, undefined, context)
   }
   const isClaim = isDoubted(member.state)
   if (known === undefined || !isClaim || isGone(known.state)) {

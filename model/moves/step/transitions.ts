@@ -9,6 +9,7 @@ import {
   withState
 } from '../../membership/membership.ts'
 import { isPlacedAlike } from '../../ring/ring.ts'
+import { wireOfAll, wireOfSupersededRows } from '../../wire-version.ts'
 import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
 import { deathIn, finalDeathsOf } from '../lost-hosts.ts'
 import { isBeingHealed } from '../plan.ts'
@@ -200,19 +201,30 @@ export function removedRow(member: Member, rows: readonly Member[]): Member {
  * earlier releases pass on and ignore.
  */
 export function supersede(draft: Draft, member: Member): void {
-  const { uid, incarnation, dead = [] } = member
   const removed = removedRow(member, draft.rows)
-  draft.write(draft.support.deaths ? withDeaths(removed, [...dead, { uid, incarnation, order: 'replace' }]) : removed)
+  draft.write(draft.support.deaths ? asSuperseded(removed) : removed)
 }
 
-/** Whether the host that is joining as `self` has left or was removed under an earlier identity, and must not come back. */
+export function asSuperseded(removed: Member): Member {
+  const { uid, incarnation, dead = [] } = removed
+  return withDeaths(removed, [...dead, { uid, incarnation, order: 'replace' }])
+}
+
+export function isSuperseded(member: Member): boolean {
+  return deathIn(member, member.uid) !== undefined
+}
+
+/** Whether the host that is rejoining as `self` has left or was removed under an earlier identity, and must not come back. */
 export function isDismissed(self: Member, formerly: number, members: readonly Member[]): boolean {
-  if (namesakesOf(self, members).length > 0) return false
-  // The directory may be older than the last identity that owned partitions.
-  const earlier = members.filter(({ uid, standing }) => uid === formerly || standing !== 'joining')
-  const last = lastNamed(self.name, earlier)
-  // An identity that only waited had no records.
-  return last !== undefined && last.isHealed !== true && last.isWaiting !== true && deathIn(last, last.uid) === undefined
+  // An identity that only waited had no records. The directory may be older than the latest of the others.
+  const earlier = members.filter(({ name, uid, isWaiting }) => name === self.name && uid !== self.uid && isWaiting !== true)
+  const gone = earlier.filter(({ state }) => isGone(state))
+  const hasPlace = earlier.some(({ state, standing }) => !isGone(state) && standing !== 'joining')
+  if (hasPlace || !gone.some(({ uid }) => uid === formerly)) return false
+  const last = lastNamed(self.name, gone)!
+  // An earlier release may have refilled the datacenter, which looks like an operator's removal.
+  const marksRows = wireOfAll(members.filter(({ state }) => !isGone(state))) >= wireOfSupersededRows
+  return marksRows && last.isHealed !== true && !isSuperseded(last)
 }
 
 /** The row of a host that an operator has removed. It does not say that healing took the host out, and wins over one that does. */

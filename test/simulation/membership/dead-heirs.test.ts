@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
 import { deadHeirsIn } from '../../../model/moves/lost-hosts.ts'
+import { isSuperseded } from '../../../model/moves/step/transitions.ts'
 import { ringOf } from '../../../model/ring/ring.ts'
 import type { Machine } from '../../../simulation/cluster/simulated-cluster.ts'
 import { downMs, LostHostsRig, partitions } from './lost-hosts-rig.ts'
@@ -212,4 +213,21 @@ t.test('all hosts of a datacenter start from old copies, and are cut off for a w
   t.ok(rig.settles())
   t.same(rig.running, hosts)
   for (const [at, name] of restored.entries()) t.not(cluster.machine(name).uid, copies[at]!.uid)
+})
+
+t.test('a datacenter is removed while it is cut off and refilling itself → its host shuts down', async t => {
+  const rig = new LostHostsRig(1, 1, { datacenters: 2, hasVotes: false })
+  const { cluster } = rig
+  const copy = cluster.backUp('h2')
+  rig.run(15_000)
+  rig.lose('h2')
+  rig.putBack('h2', copy)
+  t.ok(cluster.simulation.runUntil(() => cluster.machine('h2').uid !== copy.uid, 10_000, 0.05))
+  cluster.network.partition([['h1'], ['h2']])
+  rig.run(2 * downMs)
+  t.ok(cluster.machine('h2').saved!.members.some(isSuperseded))
+  t.equal(rig.removeDatacenter('h1', 'dc2'), '')
+  cluster.network.heal()
+  rig.run(downMs)
+  t.same(rig.running, ['h1'])
 })
