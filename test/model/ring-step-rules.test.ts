@@ -62,9 +62,13 @@ table('join', {
     { at: 1, rows: deadJoiner, promised: [1, 5], refused: [2], own: { needsAll: false } },
     bound
   ],
-  'a host has lost its disk, and the others have promised → its former self is removed': [
+  'a host has lost its disk, and the others have promised → its former self is superseded': [
     { at: 5, rows: refill, promised: [1, 3, 4, 5] },
-    { ...bound, leader: 'ready', rows: { 2: removed, 5: { ...up, incarnation: 3 } } }
+    {
+      ...bound,
+      leader: 'ready',
+      rows: { 2: { ...removed, dead: [{ uid: 2, incarnation: 1, order: 'replace' }] }, 5: { ...up, incarnation: 3 } }
+    }
   ],
   'all owners have lost their disks, and another datacenter has the data → no end': [
     { at: 5, rows: { ...refill, 1: removed, 3: removed, 4: { dc: 'dc2' } }, promised: [5] },
