@@ -236,7 +236,9 @@ function belongsTo(known: ClusterState, { resources: { self } }: GossipContext):
 
 /** The uid that this host had before, if its directory remembers a member with its name and another uid; otherwise 0. */
 function formerUid(known: ClusterState | undefined, { resources: { self } }: GossipContext): number {
-  return known?.members.find(member => member.name === self.name && !isGone(member.state))?.uid ?? 0
+  const earlier = known?.members.filter(member => member.name === self.name && !isGone(member.state)) ?? []
+  // The members may never have heard of an identity that was still joining.
+  return (earlier.find(({ standing }) => standing !== 'joining') ?? earlier[0])?.uid ?? 0
 }
 
 function firstMembers(known: ClusterState | undefined, context: GossipContext): Member[] {
@@ -462,8 +464,11 @@ function handleLateRound(state: GossipState, lateMs: number, context: GossipCont
  * @param includesAll if false, lists only the members that this host does not reach directly
  */
 function reachedMembers(state: GossipState, includesAll: boolean, context: GossipContext): readonly ReachedMember[] {
-  return state.members.members
-    .filter(member => !isGone(member.state) && member.name !== context.host)
+  const present = state.members.members.filter(member => !isGone(member.state) && member.name !== context.host)
+  const running = new Set(present.filter(member => member.state !== 'down').map(({ name }) => name))
+  // While a host rejoins, its former identity is down under the same name.
+  return present
+    .filter(member => member.state !== 'down' || !running.has(member.name))
     .map(member => reached(state, member, context))
     .filter(({ probes }) => includesAll || probes !== 'directly')
 }

@@ -7,7 +7,7 @@ import { lastNamed } from '../../model/moves/step/transitions.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import { shareRemoval } from './gossip-identity.ts'
 import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { removeRow, setRow } from './gossip-rows.ts'
+import { removeRow, setRow, setSelf } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
 import { syncWith } from './gossip-sync.ts'
 import { learnTable } from './gossip-buckets.ts'
@@ -298,6 +298,11 @@ export function settleNames(state: GossipState, context: GossipContext): void {
       member.standing === 'joining' && (self.standing !== 'joining' || (member.isWaiting === true && hearsOwners(state, context)))
     if (isNeedless && member.state === 'down') removeRow(state, member, context)
   }
+  // `lastNamed` has to find the identity that holds the place, even if one that never got there was started later.
+  const gone = state.members.members.filter(member => isGone(member.state))
+  const last = self.standing === 'joining' ? undefined : lastNamed(self.name, gone)
+  if (last !== undefined && last.incarnation >= self.incarnation)
+    setSelf(state, { ...self, incarnation: last.incarnation + 1 }, context)
   publishSoon(state, context)
 }
 

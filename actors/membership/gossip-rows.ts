@@ -270,7 +270,11 @@ export function takeRow(
 ): void {
   // Even an outdated row proves that its group has joined, and no later row of a host that has not heard of it takes that back.
   admitGroup(state, joinedGroupOf(member) ?? [], context)
-  if (member.uid === context.resources.self.uid) return takeSelf(state, member, context)
+  if (member.uid === context.resources.self.uid) {
+    // An old copy can hear that it was superseded before it gets its verdict, which decides whether it rejoins or shuts down.
+    const awaitsVerdict = state.isSettled && state.run.stage === 'asking' && isSuperseded(member)
+    return awaitsVerdict ? undefined : takeSelf(state, member, context)
+  }
   const joined = isNewcomer(member) ? state.members.members.map(joinedGroupOf).find(group => isListed(member, group)) : undefined
   if (joined !== undefined) return takeRow(state, asJoined(member, joined), undefined, accuser, source, context)
   const known = state.members.get(member.uid)
@@ -339,7 +343,7 @@ function takeClaim(
 }
 
 /** Handles what others say of this host. It is alive, so it refutes any claim that is newer than its own row. */
-function takeSelf(state: GossipState, claimed: Member, context: GossipContext): void {
+export function takeSelf(state: GossipState, claimed: Member, context: GossipContext): void {
   const self = selfOf(state, context)
   if (isGone(self.state)) return
   if (isGone(claimed.state) && claimed.isHealed === true) {

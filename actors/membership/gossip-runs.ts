@@ -6,7 +6,7 @@ import type { RunPort } from '../ring/system-resources.ts'
 import { learnTable } from './gossip-buckets.ts'
 import { endRun, giveUpIdentity } from './gossip-identity.ts'
 import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'
-import { takeRow } from './gossip-rows.ts'
+import { takeRow, takeSelf } from './gossip-rows.ts'
 import {
   commit,
   everybody,
@@ -240,7 +240,9 @@ export function takeVerdict(state: GossipState, message: Verdict, context: Gossi
       run.hasRival = run.held !== undefined
       return
     case 'gone':
-      for (const member of members) takeRow(state, member, undefined, gist.uid, 'rows', context)
+      for (const member of members)
+        if (member.uid === state.uid) takeSelf(state, member, context)
+        else takeRow(state, member, undefined, gist.uid, 'rows', context)
       return release(state, context)
     case 'outdated':
       // The verdict may be about an earlier tick, or about a uid that this run has already given up.

@@ -6,12 +6,13 @@ import type {
   PlanReply,
   WantedChange
 } from '../../../actors/membership/gossip-protocol.ts'
+import type { ReachReply } from '../../../actors/membership/reach-protocol.ts'
 import { handoffAgent } from '../../../actors/repair/handoff/handoff-agent.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { isGone, type Member } from '../../../model/membership/membership.ts'
 import { changesOf } from '../../../model/moves/ring-change.ts'
 import type { MachineSnapshot, SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
-import { Operator } from '../operator.ts'
+import { Operator, operator } from '../operator.ts'
 import { servingCluster, type SimulatedClient } from '../serving-cluster.ts'
 
 export const partitions = 8
@@ -80,6 +81,12 @@ export class LostHostsRig {
   told(host: string): Extract<PlanReply, { kind: 'plan-told' }> | undefined {
     const reply = this.#operator.ask(host, replyTo => ({ kind: 'plan', order: { what: 'tell' }, replyTo }))
     return reply?.kind === 'plan-told' ? reply : undefined
+  }
+
+  /** The names of the members that a host does not reach directly. */
+  unreached(host: string): string[] {
+    const question = { kind: 'describe-reach', isWhole: false, replyTo: operator }
+    return (this.#operator.askActor(host, 'gossip-agent', question) as ReachReply).members.map(({ name }) => name)
   }
 
   /** Commits a plan that takes a few seconds for each change, and returns while the first one runs. */
