@@ -1,4 +1,5 @@
 import type { Key } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
 import { fineStepMs, stampAfter } from '../../../model/versions/siblings.ts'
 
 /**
@@ -8,6 +9,11 @@ import { fineStepMs, stampAfter } from '../../../model/versions/siblings.ts'
 export const busyExcess = 50
 /** The count stops here, so a key is quiet again 10 ms after its last write. */
 const excessMax = busyExcess + 10
+/**
+ * A vnode forgets its keys once none has been written for this long. Each owner of a key can then take `busyExcess` whole steps
+ * again. The pause has to be longer than all of those steps together, or short bursts could outrun the clock.
+ */
+const followedMs = limits.replicasMax * excessMax
 /** The step of a busy key halves each time that its stamps are this much further ahead of the clock. */
 const halvingMs = 16
 /** Keys that a vnode follows at once. It takes 1,000 writes a second to keep a key's place, so no thread can fill them all. */
@@ -35,10 +41,14 @@ export interface StampRequest {
  * @see docs/decisions/0042-set-and-touch.md#busy-keys
  */
 export class BusyKeys {
-  readonly #paces = new Map<Key, Pace>()
+  /** Undefined while all keys are quiet, so that their writes need no lookup. */
+  #paces: Map<Key, Pace> | undefined
+  /** When all keys are forgotten, unless one of them is written before then. */
+  #forgetAtMs = 0
 
-  follows(key: Key): boolean {
-    return this.#paces.size > 0 && this.#paces.has(key)
+  /** @param nowMs monotonic time */
+  follows(key: Key, nowMs: number): boolean {
+    return this.#pacesAt(nowMs)?.has(key) === true
   }
 
   /** The stamp of a write, which counts towards the pace of its key. @param nowMs monotonic time */
@@ -55,18 +65,26 @@ export class BusyKeys {
    * @returns whether the key is busy. For a delete only deletes count, so that touches cannot undo one that ends a burst.
    */
   count(key: Key, isDelete: boolean, nowMs: number): boolean {
-    const pace = this.#paces.size === 0 ? undefined : this.#paces.get(key)
+    const pace = this.#pacesAt(nowMs)?.get(key)
     if (pace === undefined) return false
     const after = (excess: number, added: number): number =>
       Math.min(excessMax, Math.max(0, excess - (nowMs - pace.atMs)) + added)
     pace.writes = after(pace.writes, 1)
     pace.deletes = after(pace.deletes, Number(isDelete))
     pace.atMs = nowMs
+    this.#forgetAtMs = nowMs + followedMs
     return (isDelete ? pace.deletes : pace.writes) > busyExcess
   }
 
+  #pacesAt(nowMs: number): Map<Key, Pace> | undefined {
+    if (this.#paces !== undefined && nowMs >= this.#forgetAtMs) this.#paces = undefined
+    return this.#paces
+  }
+
   #follow(key: Key, nowMs: number): void {
-    const paces = this.#paces
+    const paces = this.#pacesAt(nowMs) ?? new Map<Key, Pace>()
+    this.#paces = paces
+    this.#forgetAtMs = nowMs + followedMs
     if (paces.has(key)) return
     if (paces.size >= followedKeysMax)
       for (const [each, { atMs, writes }] of paces) if (atMs + writes <= nowMs) paces.delete(each)

@@ -169,7 +169,7 @@ export function replicate(state: WritingVnode, message: Replicate, context: Vnod
   const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
   if (noRoom) return refuse(message.replyTo, noRoom, context)
   state.writes++
-  if (before !== undefined && state.busyKeys.follows(key) && isLaterWrite(before, merged))
+  if (before !== undefined && state.busyKeys.follows(key, context.recently()) && isLaterWrite(before, merged))
     state.busyKeys.count(key, outline.hasTombstone, context.now())
   const newerMs = rivalStampOf(before, merged, incoming, message.resolver, allowsFineSteps(context))
   const isPlain = purged === undefined && newerMs === undefined

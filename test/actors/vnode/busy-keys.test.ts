@@ -1,10 +1,11 @@
 import t from 'tap'
 import type { VnodeContext } from '../../../actors/vnode/shared/store-resources.ts'
 import type { Write } from '../../../actors/vnode/vnode-protocol.ts'
-import { BusyKeys, followedKeysMax } from '../../../actors/vnode/writes/busy-keys.ts'
+import { BusyKeys, busyExcess, followedKeysMax } from '../../../actors/vnode/writes/busy-keys.ts'
 import { mintedStampOf, rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
 import { type CausalContext, withCounter } from '../../../model/causal-context.ts'
 import { keyOfText } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
 import { withSeenStamp } from '../../../model/versions/seen-stamp.ts'
 import { fineStepMs, isStampOfTouch, stampOfTouch } from '../../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -82,6 +83,37 @@ t.test('stamps: more keys than a vnode follows → a busy one keeps its fine ste
   t.equal(lastStep('busy', 100, 0), fineStepMs)
   for (let at = 1; at < followedKeysMax; at++) lastStep(`quiet ${at}`, 1, 0)
   t.strictSame([lastStep('new', 100, 0), lastStep('new', 100, 1)], [1, fineStepMs])
+})
+
+t.test('stamps: only other owners go on writing a key → it is followed until they pause, and can become busy again', async t => {
+  const keys = new BusyKeys()
+  const aheadMs = startMs + 1_000
+  keys.takeStamp(key, set(aheadMs), 0)
+  for (let nowMs = 0; nowMs < 500; nowMs += 0.5) keys.count(key, false, nowMs)
+  t.equal(keys.takeStamp(key, set(aheadMs), 500) - aheadMs, fineStepMs)
+  t.strictSame([keys.follows(key, 600), keys.follows(key, 2_000)], [true, false])
+  const steps = Array.from({ length: 100 }, () => keys.takeStamp(key, set(aheadMs), 2_000) - aheadMs)
+  t.strictSame([steps.lastIndexOf(1), steps.indexOf(fineStepMs)], [busyExcess - 1, busyExcess])
+})
+
+t.test('stamps: owners take turns with short bursts, between pauses of any length → they do not outrun the clock', async () => {
+  fc.assert(
+    fc.property(fc.integer({ min: 2, max: limits.replicasMax }), fc.integer({ min: 20, max: 2_000 }), (n, pauseMs) => {
+      const owners = Array.from({ length: n }, () => new BusyKeys())
+      let [nowMs, heldMs] = [0, startMs]
+      const leadsMs = Array.from({ length: 10 }, () => {
+        nowMs += pauseMs
+        for (const minter of owners)
+          for (let left = busyExcess; left > 0; left--) {
+            nowMs += 0.02
+            heldMs = minter.takeStamp(key, set(heldMs, startMs + Math.floor(nowMs)), nowMs)
+            for (const owner of owners) if (owner !== minter) owner.count(key, false, nowMs)
+          }
+        return heldMs - startMs - nowMs
+      })
+      return leadsMs.at(-1)! <= Math.max(120, leadsMs[0]! + 1)
+    })
+  )
 })
 
 t.test(
