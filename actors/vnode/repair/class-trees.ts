@@ -14,6 +14,8 @@ export class ClassTrees {
   readonly classes: KeyClasses
   readonly lookup: ClassLookup
   readonly byClass: ReadonlyMap<number, MerkleTree>
+  /** Set if all buckets have the same n, which is usual. Writes then need no lookup. */
+  readonly #onlyTree: MerkleTree | undefined
   /** The trees have all keys up to this one; undefined once they are complete. */
   position: Key | undefined = systemKeysEnd
   /** Keys that are left out because their record is damaged. */
@@ -23,6 +25,7 @@ export class ClassTrees {
     this.classes = classes
     this.lookup = new ClassLookup(classes)
     this.byClass = new Map(classesIn(classes).map(n => [n, new MerkleTree(depthOf(n))]))
+    this.#onlyTree = this.byClass.size === 1 ? this.byClass.get(classes.replicas) : undefined
   }
 
   static ofSummary(classes: KeyClasses, { buckets, damaged }: Summary): ClassTrees {
@@ -65,6 +68,6 @@ export class ClassTrees {
   }
 
   #treeOf(key: Key): MerkleTree {
-    return this.byClass.get(this.lookup.nOf(key))!
+    return this.#onlyTree ?? this.byClass.get(this.lookup.nOf(key))!
   }
 }
