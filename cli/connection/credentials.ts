@@ -64,7 +64,8 @@ export function tokenIn(name: string, path: string): string {
   // Editors and shells append a newline.
   const token = textIn(name, path).trim()
   if (token === '') throw new UsageError(`${name} names ${path}, which is empty.`)
-  if (/\s/.test(token)) throw new UsageError(`${name} names ${path}, which contains more than a token: store only the token.`)
+  if (/\s/.test(token))
+    throw new UsageError(`${name} names ${path}, which contains text besides the token: store only the token.`)
   // A character copied from a document or a chat may look right, but every host would refuse the token.
   const [other] = /[^\x21-\x7e]/u.exec(token) ?? []
   if (other !== undefined)

@@ -282,7 +282,7 @@ function shown(user: string, { rights }: UserRow): UserShown {
 function checkNames(given: Members, known: readonly string[]): void {
   const unknown = Object.keys(given).find(name => !known.includes(name))
   if (unknown !== undefined)
-    throw badRequest(`${JSON.stringify(unknown.slice(0, 64))} is unknown: expected one of ${known.join(', ')}`)
+    throw badRequest(`the member ${JSON.stringify(unknown.slice(0, 64))} is unknown: expected one of ${known.join(', ')}`)
 }
 
 function roleOf(given: Members): Role | undefined {

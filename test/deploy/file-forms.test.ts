@@ -85,7 +85,7 @@ t.test('files in other encodings, or with hidden characters → refused with the
     /tls\.ca names .*der, which cannot be read: it is binary.*PEM/
   )
   const two = file('two', Buffer.from('first-token\nsecond-token\n'))
-  t.throws(() => tokenOf({ tokenFile: two }, environment), /two, which contains more than a token/)
+  t.throws(() => tokenOf({ tokenFile: two }, environment), /two, which contains text besides the token/)
   t.throws(() => withSecrets(hostOf({ tokenFile: two })), /two, whose content is not valid/)
   const hidden = file('hidden', Buffer.from('correct-horse-battery\u200b\n'))
   t.throws(
