@@ -6,7 +6,7 @@ import type { Key } from '../../model/key.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { HintFigures } from '../vnode/shared/hint-ledger.ts'
-import type { AdoptMessage, AdoptReply, SenderTimer } from './datacenters/adopt-protocol.ts'
+import type { AdoptMessage, AdoptReply, Expedite, SenderTimer } from './datacenters/adopt-protocol.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
 import type { PeekedList, PeekReply } from '../vnode/peek-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -293,6 +293,7 @@ export type CoordinatorMessage =
   | AdoptMessage
   | AdoptReply
   | SenderTimer
+  | Expedite
   /** From another datacenter: its part of an `each_quorum` read. */
   | GetReply
   /** Lists the hints on this thread. The reply is `hints-listed`. */

@@ -189,6 +189,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'page-adopted':
       case 'piece-taken':
       case 'owed':
+      case 'expedite':
       case 'send-owed':
       case 'look-for-owed':
         return state.senders.receive(message, context)

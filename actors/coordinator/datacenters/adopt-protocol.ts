@@ -1,5 +1,5 @@
 import type { Ref } from '../../../bus/bus.ts'
-import type { Fault } from '../../../model/fault.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { HintFigures } from '../../vnode/shared/hint-ledger.ts'
@@ -41,6 +41,25 @@ export type AdoptMessage =
    * Handled by the coordinator: lists the writes that this thread still owes to other datacenters. The reply is `owed-listed`.
    */
   | { readonly kind: 'list-owed'; readonly replyTo: Ref<OwedListed> }
+
+/**
+ * Handled by the coordinator: sends a key that this thread owes to a datacenter ahead of the backlog. The reply is `expedited`, or
+ * none if that datacenter does not answer. Comes from the clearer of the same thread only.
+ */
+export interface Expedite {
+  readonly kind: 'expedite'
+  readonly dc: string
+  readonly partition: number
+  readonly key: Key
+  readonly replyTo: Ref<Expedited>
+}
+
+/** It has a fault if the datacenter still lacks a delete of the key. */
+export type Expedited = { readonly kind: 'expedited' } | { readonly kind: 'expedited'; readonly fault: Fault }
+
+export function unconfirmedDeletes(dc: string, why: string): Fault {
+  return fault('quorum_unavailable', `datacenter ${dc} has not confirmed the deletes (${why})`)
+}
 
 /** Timers of a coordinator's senders. */
 export type SenderTimer = { readonly kind: 'send-owed' } | { readonly kind: 'look-for-owed' }

@@ -88,7 +88,7 @@ export class Sender {
   /** Holds exactly the records of the three lanes, of `#trials`, of `#cutting` and of `#flights`. */
   readonly #notes: OwedNotes
   readonly #packer = new PagePacker()
-  /** Limited by the coordinator's requests in flight. */
+  /** Limited by the requests that the coordinator and the clearer have in flight. */
   readonly #awaited: { readonly record: OwedRecord; readonly watcher: WriteWatcher }[] = []
   readonly #queues = { fresh: new OwedQueue(), backlog: new OwedQueue() }
   /** The records of trials, which go before both queues. */

@@ -7,7 +7,8 @@ import type { Metrics } from '../../../runtime/metrics/metrics.ts'
 import { linkFullMs, workKeeperOf } from '../../repair/work/work-protocol.ts'
 import type { DatacenterView, HostView, RingView } from '../../ring/ring-view.ts'
 import type { OwedReply } from '../../vnode/repair/owed-protocol.ts'
-import type { AdoptReply, SenderTimer } from './adopt-protocol.ts'
+import type { AdoptReply, Expedite, SenderTimer } from './adopt-protocol.ts'
+import { expedite } from './expedited-keys.ts'
 import { OwedNotes, type SenderContext } from './owed-notes.ts'
 import { lookMs, Sender, type SenderCounters, type WriteWatcher } from './sender.ts'
 
@@ -104,13 +105,16 @@ export class Senders {
     else this.#proceed(context)
   }
 
-  receive(message: AdoptReply | OwedReply | SenderTimer, context: SenderContext): void {
+  receive(message: AdoptReply | OwedReply | SenderTimer | Expedite, context: SenderContext): void {
     switch (message.kind) {
       case 'send-owed':
         this.#wake = undefined
         break
       case 'look-for-owed':
         this.#look(context)
+        break
+      case 'expedite':
+        expedite(this.#senders.get(message.dc), message, context)
         break
       case 'owed':
         this.#scanned(message, context)

@@ -9,7 +9,7 @@ export const clearerName = 'clearer'
  * The passes of a clear, in order. Each begins when all threads have completed the one before.
  * - `hints`: gives the values in hints to the owners, where the next passes find them
  * - `first`: deletes the keys of the partitions whose first reachable owner is this host
- * - `rest`: deletes what is left in all partitions that this host owns
+ * - `rest`: deletes what is left in all partitions that this host owns, then sends other datacenters the keys that they are owed
  */
 export const clearPasses = Object.freeze(['hints', 'first', 'rest'] as const)
 

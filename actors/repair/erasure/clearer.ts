@@ -4,6 +4,7 @@ import { heldIn } from '../../../model/consistent/held.ts'
 import { shownContext } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { hintsStartOf, keyOfHint } from '../../../model/repair/hint.ts'
+import { decodeOwed, keyOfOwed, owedStartOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { recordInVersion } from '../../../model/jobs/envelope.ts'
 import { lacksValue } from '../../../model/jobs/job-record.ts'
 import { type KeyRange, rangeBeyond, rangeOfPrefix } from '../../../model/key-range.ts'
@@ -18,6 +19,7 @@ import type { Behaviour, Context, TimerId } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import type { RecordStore } from '../../../storage/record-store.ts'
 import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordinator-protocol.ts'
+import { type Expedite, type Expedited, unconfirmedDeletes } from '../../coordinator/datacenters/adopt-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
 import { hostNamed, type HostView, storesPromptly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
@@ -29,7 +31,7 @@ import { isDeclined } from '../../vnode/writes/declined-values.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
 import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
-type Reply = PutReply | VnodeReply | ListReply
+type Reply = PutReply | VnodeReply | ListReply | Expedited
 /** From the clearer to itself, about one job: continue its deletes or its scan; stop waiting for its replies; forget it. */
 type JobTimer = { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
 type ClearerMessage = ClearOrder | Reply | JobTimer
@@ -44,6 +46,8 @@ type Found = { readonly key: Key; readonly partition: number } & (
    * All deliveries of a record share its `takers`: the owners that have not declined it.
    */
   | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView; readonly takers: Set<HostView> }
+  /** A key whose record has not reached another datacenter yet. */
+  | { readonly action: 'expedite'; readonly dc: string }
 )
 
 /** One record in flight, or a list of them. */
@@ -53,10 +57,12 @@ interface Asked {
   readonly list?: TombstoneList
 }
 
-/** Keys that are still to be scanned: the users' keys, or the hints for one host. */
+/** Keys that are still to be scanned: the users' keys, the hints for one host, or the notes for one datacenter. */
 interface Range {
   readonly partitions: readonly number[]
   readonly range: KeyRange
+  /** Set for notes. */
+  readonly dc?: string | undefined
 }
 
 /** One pass of one clear on this thread. */
@@ -66,6 +72,8 @@ interface Job {
   /** Reads the next page of the last range. */
   scan?: RangeScan | undefined
   found: Found[]
+  /** Wall-clock time of its last delete, or of its start. Younger notes are skipped, or writers could keep it going for ever. */
+  deletedMs: number
   /** The latest order, and the view and properties when it arrived. */
   order: ClearOrder
   view: RingView
@@ -90,6 +98,8 @@ const jobsMax = 256
 const idleMs = 30_000
 /** Limit on keys for all jobs together, so that their replies come in small batches. Each job may always have one list. */
 const inFlightMax = 256
+/** Keys of a job that are expedited at once. Higher: they delay the writes at `each_quorum`, with which they wait. */
+const expeditedMax = 16
 const foundMax = 4_096
 const foundBytesMax = 8 * 1024 * 1024
 /** Records that are read, and keys that are deleted, in one slice. */
@@ -127,7 +137,7 @@ export const clearer: Behaviour<Clearer, ClearerMessage, { readonly publisher: s
 class Clearer {
   readonly #cleared: Counter
   readonly #failed: Counter
-  readonly #coordinator: Ref<ClearRequest>
+  readonly #coordinator: Ref<ClearRequest | Expedite>
   readonly #jobs = new Map<number, Job>()
   readonly #publisher: Ref<Accepted> | undefined
   /** By correlation id, divided by `listCorrelations`. */
@@ -167,7 +177,7 @@ class Clearer {
     if (kind === 'delete-on') this.#delete(job, context)
     else if (kind === 'scan-on') this.#scan(job, context)
     else if (kind === 'forget') this.#jobs.delete(job.id)
-    else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.#settle(id, asked, unanswered, context)
+    else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.#settle(id, asked, silenceOf(asked), context)
   }
 
   /** @param reply undefined if the request was not delivered */
@@ -183,6 +193,7 @@ class Clearer {
     this.#asked.delete(id)
     this.#inFlight -= found.length
     job.inFlight--
+    if (found[0]!.action === 'delete') job.deletedMs = context.wallMs()
     if (outcome === 'stored') job.deleted += found.filter(each => each.action === 'delete' && each.hadValue).length
     // In a consistent bucket, the key has changed since the scan.
     else if (outcome.code !== 'precondition_failed') {
@@ -227,7 +238,7 @@ class Clearer {
       fault: undefined
     }
     const job: Job = Object.assign(
-      known ?? { id: ++this.#lastId, ranges: rangesOf(step, context), found: [], timer: undefined },
+      known ?? { id: ++this.#lastId, ranges: rangesOf(step, context), found: [], deletedMs: context.wallMs(), timer: undefined },
       step
     )
     this.#jobs.set(job.id, job)
@@ -245,6 +256,7 @@ class Clearer {
     const hasRoom = !isNearlyFull || store.makeRoom()
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
+      if (job.found[0]!.action === 'expedite' && job.inFlight >= expeditedMax) break
       if (!hasRoom) return this.#deleteSoon(job, context, roomWaitMs)
       if (this.#inFlight - inFlightBefore >= deletedMax) return this.#deleteSoon(job, context)
       const id = ++this.#lastId
@@ -272,6 +284,10 @@ class Clearer {
     if (found.action === 'deliver') {
       const to = refTo<VnodeMessage>(vnodeAddressOf(found.owner, partition))
       context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, work: 'clear', replyTo }, askMs)
+      return { job, found: [found] }
+    }
+    if (found.action === 'expedite') {
+      context.send(this.#coordinator, { kind: 'expedite', dc: found.dc, partition, key, replyTo }, askMs)
       return { job, found: [found] }
     }
     const others = listedOwners(job, partition, context.host)
@@ -323,6 +339,10 @@ class Clearer {
     if (job.timer !== undefined) context.cancel(job.timer)
     job.timer = context.after(ms, { kind, id: job.id })
   }
+}
+
+function silenceOf({ found: [found] }: Asked): Fault {
+  return found?.action === 'expedite' ? unconfirmedDeletes(found.dc, 'it did not answer in time') : unanswered
 }
 
 function outcomeOf({ list, found: [found] }: Asked, reply: Reply | undefined, context: ClearerContext): DeleteOutcome {
@@ -384,29 +404,42 @@ function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext)
         .findIndex(({ name }) => name === host)
       return pass === 'first' ? rank === 0 : rank >= 0
     }
-    return [{ partitions: all.filter(isOwn), range }]
+    const awaited = pass === 'rest' && terms.properties.home === undefined ? (terms.view.others ?? []) : []
+    const notes = awaited
+      .filter(({ owners }) => owners.some(({ length }) => length > 0))
+      .map(({ dc }) => ({ partitions: all, range: rangeBehind(owedStartOf(owedTagOf(dc)), range), dc }))
+    return [...notes, { partitions: all.filter(isOwn), range }]
   }
   return all.flatMap(partition =>
     [...(shared.hints.partition(partition)?.targets ?? [])].map(hintsStartOf).map(head => ({
       partitions: [partition],
-      range: { ...range, after: (head + range.after) as Key, end: (head + range.end) as Key }
+      range: rangeBehind(head, range)
     }))
   )
 }
 
+/** The storage keys that consist of `head` and a key of the range. */
+function rangeBehind(head: Key, range: KeyRange): KeyRange {
+  return { ...range, after: (head + range.after) as Key, end: (head + range.end) as Key }
+}
+
 function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
+  // Deletes leave notes, so all of them come first.
+  if (ranges.at(-1)?.dc !== undefined && found.length > 0 && found[0]!.action !== 'expedite') return false
   return ranges.length > 0 && found.length < foundMax && foundBytes < foundBytesMax && why === undefined
 }
 
 /** Takes a page of the last range. The keys of a partition stay together, so that they are deleted in lists. */
 function takePage(job: Job, { pairs, next }: RangePage, context: ClearerContext): void {
-  const { partitions, range } = job.ranges.pop()!
+  const { partitions, range, dc } = job.ranges.pop()!
   job.scan = undefined
   for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
-    note(job, partition, key, siblings, context)
+    if (dc === undefined) note(job, partition, key, siblings, context)
+    else if (decodeOwed(siblings).sinceMs <= job.deletedMs)
+      job.found.push({ action: 'expedite', key: keyOfOwed(key), partition, dc })
   // A clear needs no order, so a long range continues partition by partition, with fewer seeks and longer lists.
   if (next !== undefined)
-    for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next) })
+    for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next), dc })
 }
 
 function note(job: Job, partition: number, key: Key, record: Uint8Array, context: ClearerContext): void {

@@ -1,0 +1,105 @@
+import t from 'tap'
+import { type Key, keyOfText } from '../../../model/key.ts'
+import { clearing, type Script, scripted } from '../../../simulation/clients/clear-crew.ts'
+import { treeOf } from '../../../simulation/clients/client-crew.ts'
+import { fits } from '../../patterns.ts'
+import { type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
+
+let scripts = 0
+
+/** @returns a list that gets the outcome */
+function startClear({ cluster }: DatacentersRig, bucket = 'b'): (number | string)[] {
+  const outcomes: (number | string)[] = []
+  const script = function* (): Script {
+    outcomes.push(yield* clearing(keyOfText(bucket, ''), false, () => 'h1'))
+  }
+  cluster.simulation.host(`script${++scripts}`).thread('client', { tree: treeOf(scripted, script) })
+  return outcomes
+}
+
+function clear(rig: DatacentersRig, bucket?: string): number | string | undefined {
+  const outcomes = startClear(rig, bucket)
+  rig.until(() => outcomes.length > 0, 120_000)
+  return outcomes[0]
+}
+
+/** Holds back the messages of these kinds. @returns functions that deliver them, in order */
+function hold({ cluster }: DatacentersRig, ...kinds: string[]): (() => void)[] {
+  const held: (() => void)[] = []
+  cluster.network.intercept((_from, { message }, deliver) => {
+    if (kinds.includes(message.kind)) held.push(deliver)
+    return kinds.includes(message.kind)
+  })
+  return held
+}
+
+const all = { level: 'all' } as const
+
+for (const [writer, reader] of [
+  ['h2', 'h5'],
+  ['h5', 'h2']
+] as const)
+  for (const isDeleted of [false, true])
+    t.test(
+      `I34: ${writer} writes${isDeleted ? ' and deletes' : ''} keys, whose pages arrive after a clear → none returns`,
+      async t => {
+        const rig = datacenters({ seed: 1, isRepairing: false })
+        const keys = keysNamed(40)
+        const held = hold(rig, 'adopt-page')
+        for (const key of keys) rig.client.startPut(writer, key, 'old')
+        rig.run(200)
+        const withValues = held.splice(0)
+        t.ok(withValues.length > 0)
+        if (isDeleted) for (const key of keys) fits(t, rig.client.delete(writer, key), { kind: 'written' })
+        t.type(clear(rig), 'number')
+        for (const deliver of withValues) deliver()
+        rig.run(200)
+        t.same(
+          keys.flatMap(key => rig.client.values(reader, key, all)),
+          []
+        )
+        t.same(rig.cluster.crashes, [])
+      }
+    )
+
+t.test('I34: the deletes of a clear do not reach the other datacenter → it fails, and succeeds once they do', async t => {
+  const rig = datacenters({ seed: 2, isRepairing: false })
+  hold(rig, 'adopt-page', 'adopt')
+  for (const key of keysNamed(3)) rig.client.put('h1', key, 'old')
+  t.match(String(clear(rig)), 'datacenter dc2 has not confirmed the deletes')
+  hold(rig, 'adopt-page')
+  t.type(clear(rig), 'number')
+  rig.run(200)
+  t.same(owedOnDisk(rig), [])
+})
+
+t.test('clear: other keys are owed, and new keys keep coming → it sends neither ahead, and ends', async t => {
+  const rig = datacenters({ seed: 3, hosts: 1, threads: 1, isRepairing: false })
+  const weather = { delayMinMs: 20, delayMaxMs: 20 }
+  rig.cluster.network.setLinkWeather('h1', 'h2', weather)
+  rig.cluster.network.setLinkWeather('h2', 'h1', weather)
+  hold(rig, 'adopt-page')
+  const other = keyOfText('other', 'k')
+  // More keys than one step finds, so the scan goes on while the later ones are written.
+  for (const [at, key] of [other, ...keysNamed(4_200)].entries()) {
+    rig.client.startPut('h1', key, 'old')
+    if (at % 100 === 0) rig.run(20)
+  }
+  rig.run(200)
+  const outcomes = startClear(rig)
+  const later: Key[] = []
+  for (let turn = 1_000; outcomes.length === 0 && turn < 1_400; turn++, rig.run(50))
+    for (const key of keysNamed(20, `later-${turn}`)) {
+      later.push(key)
+      rig.client.startPut('h1', key, 'new')
+    }
+  t.type(outcomes[0], 'number')
+  const owed = owedOnDisk(rig)
+  // Those that were written during the deletes may have been sent.
+  t.ok(later.slice(later.length / 2).every(key => owed.includes(key)))
+  t.ok(owed.includes(other))
+  t.same(
+    owed.filter(key => key.startsWith(keyOfText('b', 'key'))),
+    []
+  )
+})
