@@ -81,14 +81,14 @@ t.test('clear: other keys are owed, and new keys keep coming → it sends neithe
   hold(rig, 'adopt-page')
   const other = keyOfText('other', 'k')
   // More keys than one step finds, so the scan goes on while the later ones are written.
-  for (const [at, key] of [other, ...keysNamed(4_200)].entries()) {
+  for (const [at, key] of [other, ...keysNamed(5_000)].entries()) {
     rig.client.startPut('h1', key, 'old')
     if (at % 100 === 0) rig.run(20)
   }
   rig.run(200)
   const outcomes = startClear(rig)
   const later: Key[] = []
-  for (let turn = 1_000; outcomes.length === 0 && turn < 1_400; turn++, rig.run(50))
+  for (let turn = 1_000; outcomes.length === 0 && turn < 1_600; turn++, rig.run(50))
     for (const key of keysNamed(20, `later-${turn}`)) {
       later.push(key)
       rig.client.startPut('h1', key, 'new')
