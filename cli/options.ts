@@ -212,9 +212,10 @@ export function ttlOption(): Option {
   return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s setting)`).argParser(ttlArgument)
 }
 
-export function timeoutOption(): Option {
+/** @param extraMs added to the default, for a request that the host answers only after a wait */
+export function timeoutOption(extraMs = 0): Option {
   return wholeOption('--timeout <MS>', timeout.about, timeout.type.min, timeout.type.max)
-    .default(limits.requestTimeoutMsDefault)
+    .default(limits.requestTimeoutMsDefault + extraMs)
     .helpGroup(sharedGroups.connection)
 }
 

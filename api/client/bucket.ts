@@ -98,7 +98,7 @@ import type { StoreWatch, WatchOptions } from './watches/watch.ts'
 import { checkSeconds } from './duration-warnings.ts'
 
 /** A host waits up to this long for the others to learn of a new type or n, before it answers. */
-const spreadMs = 4_000
+export const spreadMs = 4_000
 
 /** The properties of a bucket: its own, and otherwise the cluster's defaults. docs/configuration.md explains them. */
 export interface Properties extends Omit<BucketProperties, 'home'> {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { spreadMs } from '../../api/client/bucket.ts'
 import { dropBucket, stepMsDefault } from '../../api/client/calls/clear.ts'
 import { hintOf, propertyNames, propertyRows } from '../../model/bucket-properties.ts'
 import { ttlPropertyOf } from '../../model/unix-time.ts'
@@ -48,7 +49,7 @@ export function define(command: Command, terminal: Terminal): void {
       propertyRows.map(({ name, type }) => (hintOf(type) === '' ? name : `${name} (${hintOf(type)})`)).join(', ')
     )
     .option('--ignore-room', ignoreRoomHelp)
-  addConnectionOptions(set.addOption(timeoutOption())).action((bucket: string, words: string[], flags: Flags) => {
+  addConnectionOptions(set.addOption(timeoutOption(spreadMs))).action((bucket: string, words: string[], flags: Flags) => {
     const properties = propertiesOf(words)
     checkTtl(terminal, bucket, properties['ttl'], ttlPropertyOf)
     return withCluster(terminal, { ...flags, mayCreate: true }, async cluster =>
@@ -62,7 +63,7 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('NAME', 'name of the bucket', bucketName)
     .argument('[PROPERTY...]', `properties to reset: ${propertyNames.join(', ')} (default: all)`)
     .option('--ignore-room', ignoreRoomHelp)
-  addConnectionOptions(reset.addOption(timeoutOption())).action((bucket: string, names: string[], flags: Flags) =>
+  addConnectionOptions(reset.addOption(timeoutOption(spreadMs))).action((bucket: string, names: string[], flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const properties = Object.fromEntries(names.map(name => [name, null]))
       const reply =

@@ -397,6 +397,13 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   const reset = new TestTerminal(cluster)
   t.equal(await run(reset, 'bucket', 'reset', 'users', 'ttl', '--json'), 0)
   t.strictSame(sent(), [{ ttl: null }])
+  for (const words of [
+    ['set', 'users', 'n=3'],
+    ['reset', 'users', 'n']
+  ]) {
+    await run(new TestTerminal(cluster), 'bucket', ...words)
+    t.equal((asked().at(-1)!.args as unknown[])[2], 6_000, 'the timeout outlasts the wait of the host for a change of n')
+  }
   fits(t, JSON.parse(reset.out), { ttl: 0, resolver: 'last-write-wins' })
   const resetAll = new TestTerminal(cluster)
   t.equal(await run(resetAll, 'bucket', 'reset', 'users'), 0)
