@@ -112,11 +112,6 @@ function unknownStampOf({ context = emptyContext, modifiedMs }: Write, known: Si
   return seenMs === 0 || (seenMs <= Math.ceil(heldMs) && descends(known.context, context)) ? -1 : seenMs
 }
 
-/** Whether a merge has brought a new last-write-wins write. A touch raises the stamp by less. */
-export function isLaterWrite(before: Uint8Array, merged: Uint8Array): boolean {
-  return soleStampOf(merged) >= soleStampOf(before) + fineStepMs
-}
-
 /** An owner of an earlier release would have each write with a fine step stamped again. */
 export function allowsFineSteps({ resources }: VnodeContext): boolean {
   return resources.shared.ring.wire >= wireOfFineSteps

@@ -7,7 +7,7 @@ import { limits } from '../../../model/limits.ts'
 import type { HostRoom } from '../../../model/load/room-gauge.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
 import { emptySiblings, type Siblings } from '../../../model/versions/siblings.ts'
-import { decodeSiblings, encodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings, outlineOf, soleStampOf } from '../../../model/versions/siblings-codec.ts'
 import type { VersionVector } from '../../../model/versions/version-vector.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import { declinedCopy } from '../moves/further-copies.ts'
@@ -23,7 +23,6 @@ import { mergedBytes } from './merged-bytes.ts'
 import {
   allowsFineSteps,
   isCrowded,
-  isLaterWrite,
   mintedStampOf,
   quorumRecordOf,
   rivalStampOf,
@@ -169,8 +168,8 @@ export function replicate(state: WritingVnode, message: Replicate, context: Vnod
   const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
   if (noRoom) return refuse(message.replyTo, noRoom, context)
   state.writes++
-  if (before !== undefined && state.busyKeys.follows(key, context.recently()) && isLaterWrite(before, merged))
-    state.busyKeys.count(key, outline.hasTombstone, context.now())
+  if (before !== undefined && message.resolver === 'last-write-wins')
+    state.busyKeys.countMerged(key, soleStampOf(merged) - soleStampOf(before), outline.hasTombstone, context.now())
   const newerMs = rivalStampOf(before, merged, incoming, message.resolver, allowsFineSteps(context))
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }

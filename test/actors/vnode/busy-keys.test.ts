@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { VnodeContext } from '../../../actors/vnode/shared/store-resources.ts'
 import type { Write } from '../../../actors/vnode/vnode-protocol.ts'
-import { BusyKeys, busyExcess, followedKeysMax } from '../../../actors/vnode/writes/busy-keys.ts'
+import { BusyKeys, followedKeysMax } from '../../../actors/vnode/writes/busy-keys.ts'
 import { mintedStampOf, rivalStampOf } from '../../../actors/vnode/writes/minting.ts'
 import { type CausalContext, withCounter } from '../../../model/causal-context.ts'
 import { keyOfText } from '../../../model/key.ts'
@@ -85,33 +85,44 @@ t.test('stamps: more keys than a vnode follows → a busy one keeps its fine ste
   t.strictSame([lastStep('new', 100, 0), lastStep('new', 100, 1)], [1, fineStepMs])
 })
 
-t.test('stamps: only other owners go on writing a key → it is followed until they pause, and can become busy again', async t => {
-  const keys = new BusyKeys()
-  const aheadMs = startMs + 1_000
-  keys.takeStamp(key, set(aheadMs), 0)
-  for (let nowMs = 0; nowMs < 500; nowMs += 0.5) keys.count(key, false, nowMs)
-  t.equal(keys.takeStamp(key, set(aheadMs), 500) - aheadMs, fineStepMs)
-  t.strictSame([keys.follows(key, 600), keys.follows(key, 2_000)], [true, false])
-  const steps = Array.from({ length: 100 }, () => keys.takeStamp(key, set(aheadMs), 2_000) - aheadMs)
-  t.strictSame([steps.lastIndexOf(1), steps.indexOf(fineStepMs)], [busyExcess - 1, busyExcess])
-})
+t.test(
+  'stamps: a burst of another owner ends → the next write here takes a fine step, and after a pause a whole one',
+  async t => {
+    const keys = new BusyKeys()
+    const aheadMs = startMs + 1_000
+    const stepAfter = (stepMs: number, beginMs: number, pauseMs: number): number => {
+      for (let count = 0; count < 100; count++) keys.countMerged(key, stepMs, false, beginMs)
+      return keys.takeStamp(key, set(aheadMs), beginMs + pauseMs) - aheadMs
+    }
+    t.strictSame([stepAfter(1, 0, 0), stepAfter(1, 1_000, 20), stepAfter(1, 2_000, 100)], [fineStepMs, 1, 1])
+    t.equal(stepAfter(stampOfTouch({ modifiedMs: 0 }), 3_000, 0), 1, 'touches do not count')
+  }
+)
 
-t.test('stamps: owners take turns with short bursts, between pauses of any length → they do not outrun the clock', async () => {
+t.test('stamps: any owners repeat any bursts of sets and deletes → they stay within about 100 ms of the clock', async () => {
+  const run = fc.record({
+    owner: fc.nat(limits.replicasMax),
+    count: fc.constantFrom(1, 2, 12, 49, 50, 60, 140),
+    deletesEvery: fc.constantFrom(1, 2, 13, Number.POSITIVE_INFINITY),
+    pauseMs: fc.constantFrom(0, 0, 1, 1.5, 12, 30, 55, 60, 80, 1_100)
+  })
   fc.assert(
-    fc.property(fc.integer({ min: 2, max: limits.replicasMax }), fc.integer({ min: 20, max: 2_000 }), (n, pauseMs) => {
+    fc.property(fc.integer({ min: 1, max: limits.replicasMax }), fc.array(run, { minLength: 1, maxLength: 6 }), (n, runs) => {
       const owners = Array.from({ length: n }, () => new BusyKeys())
       let [nowMs, heldMs] = [0, startMs]
-      const leadsMs = Array.from({ length: 10 }, () => {
-        nowMs += pauseMs
-        for (const minter of owners)
-          for (let left = busyExcess; left > 0; left--) {
+      for (let round = 0; round < 40; round++)
+        for (const { owner, count, deletesEvery, pauseMs } of runs) {
+          const minter = owners[owner % n]!
+          for (let at = 1; at <= count; at++) {
             nowMs += 0.02
-            heldMs = minter.takeStamp(key, set(heldMs, startMs + Math.floor(nowMs)), nowMs)
-            for (const owner of owners) if (owner !== minter) owner.count(key, false, nowMs)
+            const [pastMs, isDelete] = [heldMs, at % deletesEvery === 0]
+            heldMs = minter.takeStamp(key, { pastMs, wallMs: startMs + Math.floor(nowMs), isDelete }, nowMs)
+            for (const other of owners) if (other !== minter) other.countMerged(key, heldMs - pastMs, isDelete, nowMs)
           }
-        return heldMs - startMs - nowMs
-      })
-      return leadsMs.at(-1)! <= Math.max(120, leadsMs[0]! + 1)
+          if (heldMs - startMs - nowMs > 120) return false
+          nowMs += pauseMs
+        }
+      return true
     })
   )
 })

@@ -74,6 +74,15 @@ t.test('busy key: the owners get short bursts in turn → its stamp stays near t
   t.ok(leadMs('h1') < 2 * busyExcess, `${leadMs('h1')} ms ahead`)
 })
 
+t.test('busy key: after each pause, the owners take turns with 50 writes → its stamp stays near the clock', async t => {
+  const { burst, pass, leadMs } = site(2)
+  for (let round = 0; round < 3; round++) {
+    pass(2_000)
+    for (const host of ['h1', 'h2', 'h3']) burst([host], busyExcess)
+    t.ok(leadMs('h1') < 1.5 * busyExcess, `${leadMs('h1')} ms ahead`)
+  }
+})
+
 t.test('busy key: a host dies with a failed write, and returns after a delete → the key stays deleted', async t => {
   const { cluster, client, burst, pass } = site(3)
   burst(['h1'], 3_000)
