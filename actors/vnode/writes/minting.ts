@@ -134,7 +134,7 @@ export function rivalStampOf(
   if (resolver === 'last-write-wins') {
     // The usual case needs no decoding: the write is a step later.
     if (isStepLater(soleStampOf(incoming), soleStampOf(before), mayBeFine)) return undefined
-    return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)), mayBeFine)
+    return stampToExceed(decodeSiblings(before), decodeSiblings(incoming), mayBeFine)
   }
   if (merged === incoming) return undefined
   const { versions } = decodeSiblings(merged)
@@ -155,9 +155,12 @@ function isStepLater(writtenMs: number, heldMs: number, mayBeFine: boolean): boo
  * A write has to be a step later than the version that it meets, even if it replaces that. Otherwise the copy that a touch makes of
  * that version would win, and so would the tombstone of its erasure.
  */
-function stampToExceed(held: Sibling | undefined, received: Sibling | undefined, mayBeFine: boolean): number | undefined {
-  if (held === undefined || received === undefined || (held.vnode === received.vnode && held.counter === received.counter))
-    return undefined
+function stampToExceed(ours: Siblings, theirs: Siblings, mayBeFine: boolean): number | undefined {
+  const [held, received] = [newest(ours), newest(theirs)]
+  if (held === undefined || received === undefined) return undefined
+  // A repair has brought the write first. If that replaced a version that the write has not seen, the two may have tied.
+  if (held.vnode === received.vnode && held.counter === received.counter)
+    return isStampOfTouch(held.modifiedMs) || descends(theirs.context, ours.context) ? undefined : held.modifiedMs
   if (newestFirst(held, received) < 0) return held.modifiedMs
   if (isStampOfTouch(received.modifiedMs) || isStepLater(received.modifiedMs, held.modifiedMs, mayBeFine)) return undefined
   // The loser of a tie may be made again as well, and the two must not tie once more.

@@ -161,3 +161,13 @@ t.test(
     t.equal(stampWith(withCounter(held.context, 5, 1)), Math.ceil(heldMs) + fineStepMs)
   }
 )
+
+t.test('an owner meets a write that a repair has brought first → it is stamped again if it has missed a version', async t => {
+  const written = siblings([version(4, 1, { modifiedMs: 100 })])
+  const incoming = encodeSiblings(written)
+  const rivalIn = (context: CausalContext): number | undefined => {
+    const held = encodeSiblings({ ...written, context })
+    return rivalStampOf(held, held, incoming, 'last-write-wins', true)
+  }
+  t.strictSame([rivalIn(written.context), rivalIn(withCounter(written.context, 3, 1))], [undefined, 100])
+})
