@@ -43,19 +43,22 @@ export type AdoptMessage =
   | { readonly kind: 'list-owed'; readonly replyTo: Ref<OwedListed> }
 
 /**
- * Handled by the coordinator: sends a key that this thread owes to a datacenter ahead of the backlog. The reply is `expedited`, or
- * none if that datacenter does not answer. Comes from the clearer of the same thread only.
+ * Handled by the coordinator: sends a key that this thread owes to a datacenter ahead of the backlog. There is no reply if that
+ * datacenter does not answer. Comes from the clearer of the same thread only.
  */
 export interface Expedite {
   readonly kind: 'expedite'
   readonly dc: string
   readonly partition: number
   readonly key: Key
+  /** As in `ClearOrder`. */
+  readonly isShortOfHosts: boolean
   readonly replyTo: Ref<Expedited>
 }
 
-/** It has a fault if the datacenter still lacks a delete of the key. */
-export type Expedited = { readonly kind: 'expedited' } | { readonly kind: 'expedited'; readonly fault: Fault }
+export type Expedited =
+  /** `tookMs` is set if the datacenter has confirmed a record. */
+  { readonly kind: 'expedited'; readonly tookMs?: number } | { readonly kind: 'not-expedited'; readonly fault: Fault }
 
 export function unconfirmedDeletes(dc: string, why: string): Fault {
   return fault('quorum_unavailable', `datacenter ${dc} has not confirmed the deletes (${why})`)

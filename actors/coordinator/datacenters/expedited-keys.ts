@@ -8,6 +8,8 @@ import type { SenderContext } from './owed-notes.ts'
 import type { OwedRecord } from './owed-queue.ts'
 import type { Sender } from './sender.ts'
 
+/** A key that was written again is left to the backlog if its record is larger, so that writers cannot hold a clear up. */
+const rewrittenBytesMax = 1_024
 const expedited: Expedited = Object.freeze({ kind: 'expedited' })
 
 /**
@@ -16,16 +18,20 @@ const expedited: Expedited = Object.freeze({ kind: 'expedited' })
  * @see docs/decisions/0041-clear.md
  */
 export function expedite(sender: Sender | undefined, message: Expedite, context: SenderContext): void {
-  const { dc, replyTo } = message
+  const { dc, isShortOfHosts, replyTo } = message
   const record = owedRecordOf(message, context)
   if (sender === undefined || record === undefined) return context.send(replyTo, expedited)
-  // A full disk refuses values but takes deletes. It must not fail the clear that would free it.
-  const mayBeRefused = hasValue(decodeSiblings(record.siblings), context.wallMs())
-  const failure = (why: string): Expedited => ({ kind: 'expedited', fault: unconfirmedDeletes(dc, why) })
+  const isRewritten = hasValue(decodeSiblings(record.siblings), context.wallMs())
+  if (isRewritten && record.siblings.length > rewrittenBytesMax) return context.send(replyTo, expedited)
+  // A full disk refuses values, and must not fail the clear that frees it. If hosts are away, the others may be too few for the
+  // majority that a confirmation needs, but they store the record all the same.
+  const mayBeRefused = isRewritten || isShortOfHosts
+  const sentMs = context.now()
+  const reply = (outcome: Expedited): void => context.send(replyTo, outcome)
   sender.offer(record, {
     deadlineMs: context.deadlineMs,
-    adopted: () => context.send(replyTo, expedited),
-    withheld: (_dc, why) => context.send(replyTo, mayBeRefused ? expedited : failure(why))
+    adopted: () => reply({ kind: 'expedited', tookMs: context.now() - sentMs }),
+    withheld: (_dc, why) => reply(mayBeRefused ? expedited : { kind: 'not-expedited', fault: unconfirmedDeletes(dc, why) })
   })
 }
 

@@ -167,7 +167,7 @@ function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | 
 function failureAt({ name }: HostView, { code, detail }: Fault): Fault {
   return fault(
     code,
-    `${name} could not delete its keys, so some remain: run the clear again. The deletion failed because ${detail}`,
+    `${name} could not finish its part of the clear, so some keys may remain: run the clear again. It failed because ${detail}`,
     {
       outcome: 'indeterminate'
     }

@@ -29,6 +29,7 @@ import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { isDeclined } from '../../vnode/writes/declined-values.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
+import { ExpediteWindow } from './expedite-window.ts'
 import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
 type Reply = PutReply | VnodeReply | ListReply | Expedited
@@ -74,6 +75,7 @@ interface Job {
   found: Found[]
   /** Wall-clock time of its last delete, or of its start. Younger notes are skipped, or writers could keep it going for ever. */
   deletedMs: number
+  readonly window: ExpediteWindow
   /** The latest order, and the view and properties when it arrived. */
   order: ClearOrder
   view: RingView
@@ -98,8 +100,6 @@ const jobsMax = 256
 const idleMs = 30_000
 /** Limit on keys for all jobs together, so that their replies come in small batches. Each job may always have one list. */
 const inFlightMax = 256
-/** Keys of a job that are expedited at once. Higher: they delay the writes at `each_quorum`, with which they wait. */
-const expeditedMax = 16
 const foundMax = 4_096
 const foundBytesMax = 8 * 1024 * 1024
 /** Records that are read, and keys that are deleted, in one slice. */
@@ -185,6 +185,7 @@ class Clearer {
     const id = Math.floor(context.correlation / listCorrelations)
     const asked = this.#asked.get(id)
     if (asked === undefined) return
+    if (reply?.kind === 'expedited' && reply.tookMs !== undefined) asked.job.window.answered(reply.tookMs)
     const outcome = outcomeOf(asked, reply, context)
     if (outcome !== 'awaited') this.#settle(id, asked, outcome, context)
   }
@@ -197,6 +198,7 @@ class Clearer {
     if (outcome === 'stored') job.deleted += found.filter(each => each.action === 'delete' && each.hadValue).length
     // In a consistent bucket, the key has changed since the scan.
     else if (outcome.code !== 'precondition_failed') {
+      if (found[0]!.action === 'expedite') job.window.answered(Number.POSITIVE_INFINITY)
       job.fault ??= outcome
       job.found.push(...found)
     }
@@ -238,7 +240,14 @@ class Clearer {
       fault: undefined
     }
     const job: Job = Object.assign(
-      known ?? { id: ++this.#lastId, ranges: rangesOf(step, context), found: [], deletedMs: context.wallMs(), timer: undefined },
+      known ?? {
+        id: ++this.#lastId,
+        ranges: rangesOf(step, context),
+        found: [],
+        deletedMs: context.wallMs(),
+        window: new ExpediteWindow(),
+        timer: undefined
+      },
       step
     )
     this.#jobs.set(job.id, job)
@@ -256,7 +265,7 @@ class Clearer {
     const hasRoom = !isNearlyFull || store.makeRoom()
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
-      if (job.found[0]!.action === 'expedite' && job.inFlight >= expeditedMax) break
+      if (job.found[0]!.action === 'expedite' && job.inFlight >= job.window.keys) break
       if (!hasRoom) return this.#deleteSoon(job, context, roomWaitMs)
       if (this.#inFlight - inFlightBefore >= deletedMax) return this.#deleteSoon(job, context)
       const id = ++this.#lastId
@@ -287,7 +296,8 @@ class Clearer {
       return { job, found: [found] }
     }
     if (found.action === 'expedite') {
-      context.send(this.#coordinator, { kind: 'expedite', dc: found.dc, partition, key, replyTo }, askMs)
+      const { isShortOfHosts } = job.order
+      context.send(this.#coordinator, { kind: 'expedite', dc: found.dc, partition, key, isShortOfHosts, replyTo }, askMs)
       return { job, found: [found] }
     }
     const others = listedOwners(job, partition, context.host)

@@ -11,7 +11,8 @@ import {
   owedStartOf,
   tagOfOwed
 } from '../../../model/repair/owed.ts'
-import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import { newest } from '../../../model/versions/siblings.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { type Completion, CorruptRecord, type StorePage } from '../../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
@@ -135,10 +136,14 @@ export class VnodeOwed {
 
   /**
    * A key that is written more often than once a round trip always has a note. Its age starts over when one of the writes has
-   * arrived, or the datacenter would seem to fall ever further behind.
+   * arrived, or the datacenter would seem to fall ever further behind. It never gets younger than the latest write, which is still
+   * missing there, since a clear waits only for notes that are as old as its deletes.
    */
   #redate(tag: number, key: Key, owed: Owed, context: VnodeContext): void {
-    const [owedKey, sinceMs] = [owedKeyOf(tag, key), context.wallMs()]
+    if (context.wallMs() - owed.sinceMs < redateMsMin) return
+    const record = this.#recordToDeliver(key, owed, context)
+    const latest = record && newest(decodeSiblingsOrEmpty(record))
+    const [owedKey, sinceMs] = [owedKeyOf(tag, key), Math.min(context.wallMs(), latest?.modifiedMs ?? Number.POSITIVE_INFINITY)]
     if (sinceMs - owed.sinceMs < redateMsMin) return
     if (this.#count.covers(owedKey)) this.#ledger.redated(this.#partition, tag, owed.sinceMs, sinceMs)
     context.resources.store.write(this.#partition, owedKey, encodeOwed({ ...owed, sinceMs }), 'committed', this.#settled(context))

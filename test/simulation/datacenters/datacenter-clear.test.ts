@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto'
 import t from 'tap'
+import { ExpediteWindow } from '../../../actors/repair/erasure/expedite-window.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { clearing, type Script, scripted } from '../../../simulation/clients/clear-crew.ts'
 import { treeOf } from '../../../simulation/clients/client-crew.ts'
@@ -33,6 +35,25 @@ function hold({ cluster }: DatacentersRig, ...kinds: string[]): (() => void)[] {
   return held
 }
 
+/** Two datacenters of one host each, 40 ms apart. */
+function distant(seed: number): DatacentersRig {
+  const rig = datacenters({ seed, hosts: 1, threads: 1, isRepairing: false })
+  const weather = { delayMinMs: 20, delayMaxMs: 20 }
+  rig.cluster.network.setLinkWeather('h1', 'h2', weather)
+  rig.cluster.network.setLinkWeather('h2', 'h1', weather)
+  return rig
+}
+
+function fill(rig: DatacentersRig, keys: readonly Key[]): void {
+  for (const [at, key] of keys.entries()) {
+    rig.client.startPut('h1', key, 'old')
+    if (at % 100 === 0) rig.run(20)
+  }
+  rig.run(200)
+}
+
+/** More than one step of a clear finds, so that its scan continues later. */
+const manyKeys = 5_000
 const all = { level: 'all' } as const
 
 for (const [writer, reader] of [
@@ -74,18 +95,10 @@ t.test('I34: the deletes of a clear do not reach the other datacenter → it fai
 })
 
 t.test('clear: other keys are owed, and new keys keep coming → it sends neither ahead, and ends', async t => {
-  const rig = datacenters({ seed: 3, hosts: 1, threads: 1, isRepairing: false })
-  const weather = { delayMinMs: 20, delayMaxMs: 20 }
-  rig.cluster.network.setLinkWeather('h1', 'h2', weather)
-  rig.cluster.network.setLinkWeather('h2', 'h1', weather)
+  const rig = distant(3)
   hold(rig, 'adopt-page')
   const other = keyOfText('other', 'k')
-  // More keys than one step finds, so the scan goes on while the later ones are written.
-  for (const [at, key] of [other, ...keysNamed(5_000)].entries()) {
-    rig.client.startPut('h1', key, 'old')
-    if (at % 100 === 0) rig.run(20)
-  }
-  rig.run(200)
+  fill(rig, [other, ...keysNamed(manyKeys)])
   const outcomes = startClear(rig)
   const later: Key[] = []
   for (let turn = 1_000; outcomes.length === 0 && turn < 1_600; turn++, rig.run(50))
@@ -102,4 +115,56 @@ t.test('clear: other keys are owed, and new keys keep coming → it sends neithe
     owed.filter(key => key.startsWith(keyOfText('b', 'key'))),
     []
   )
+})
+
+t.test('I34: old values are confirmed while a clear sends its deletes → it still sends the deletes of those keys', async t => {
+  const rig = distant(4)
+  const held = hold(rig, 'adopt-page')
+  fill(rig, keysNamed(manyKeys))
+  rig.run(6_000)
+  const withValues = held.splice(0)
+  const outcomes = startClear(rig)
+  rig.run(2_000)
+  for (const deliver of withValues) deliver()
+  t.ok(rig.until(() => outcomes.length > 0, 120_000))
+  rig.run(200)
+  t.same([outcomes, owedOnDisk(rig)], [[manyKeys], []])
+})
+
+t.test('clear: one of two owners in the other datacenter is down → it succeeds, and the other has the deletes', async t => {
+  const rig = datacenters({ seed: 5, hosts: 2, isRepairing: false })
+  const keys = keysNamed(10)
+  const held = hold(rig, 'adopt-page')
+  fill(rig, keys)
+  const withValues = held.splice(0)
+  rig.cluster.kill('h4', false)
+  rig.run(15_000)
+  t.equal(clear(rig), keys.length)
+  for (const deliver of withValues) deliver()
+  rig.run(200)
+  t.same(
+    keys.flatMap(key => rig.client.values('h3', key, { level: 'one' })),
+    []
+  )
+})
+
+t.test('clear: keys get large values again and again, and the link is full → it does not wait for them', async t => {
+  const rig = distant(6)
+  rig.cluster.network.narrow(['h1'], ['h2'], 64_000)
+  const keys = keysNamed(100)
+  const write = (): void =>
+    keys.forEach(key => rig.client.startPut('h1', key, createHash('shake256', { outputLength: 8_000 }).update(key).digest()))
+  write()
+  const outcomes = startClear(rig)
+  for (let turn = 0; turn < 40 && outcomes.length === 0; turn++, rig.run(100)) write()
+  t.type(outcomes[0], 'number')
+})
+
+t.test('the window of a clear: confirmations are quick, then queue, then fail → it grows to its limit, and halves', async t => {
+  const window = new ExpediteWindow()
+  const keysAfter = (count: number, tookMs: number): number => {
+    for (let left = count; left > 0; left--) window.answered(tookMs)
+    return window.keys
+  }
+  t.same([keysAfter(0, 0), keysAfter(40, 600), keysAfter(1, 1_500), keysAfter(9, Number.POSITIVE_INFINITY)], [1, 16, 8, 1])
 })

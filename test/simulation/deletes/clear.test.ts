@@ -183,7 +183,7 @@ for (const reach of ['no owner', 'only an owner that takes no part'])
     cluster.network.heal()
     for (const owner of owners) part(owner, owner === owners[0] && reach !== 'no owner' ? driver : fallback)
     wait(cluster, 12_000)
-    t.match(String(clear(cluster, 'b', driver)), `${fallback} could not delete its keys`)
+    t.match(String(clear(cluster, 'b', driver)), `${fallback} could not finish its part of the clear`)
     cluster.network.mend(fallback, owners[1])
     cluster.network.mend(owners[1], fallback)
     wait(cluster, 12_000)
@@ -199,7 +199,7 @@ t.test('I34: an owner is away, and the only one with a tombstone does not reach 
   part(owners[1], owners[2])
   wait(cluster, 12_000)
   fits(t, client.delete(owners[1], key), { kind: 'written' })
-  t.match(String(clear(cluster, 'b', others[0])), 'could not delete its keys')
+  t.match(String(clear(cluster, 'b', others[0])), 'could not finish its part of the clear')
 })
 
 t.test('I34: the orders of an abandoned clear arrive after another has answered → later writes stay', async t => {
