@@ -19,7 +19,7 @@ import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable 
 import { takeRingEvent } from './gossip-changes.ts'
 import { announceDegradation } from './ring-keeper-protocol.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
-import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
+import { isWelcome, knockAtDoor, screenStranger, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
 import { type AgentMessage, gatedContext, GossipFile, keptFields } from './gossip-file.ts'
 import { healingAtStart, healingRound, observeHealing } from './gossip-healing.ts'
@@ -366,6 +366,7 @@ function takeGossip(
     // Two hosts that each consider the other removed would otherwise reply to each other for ever.
     return message.kind === 'gossip-rows' ? undefined : tellOutdated(state, gist, context)
   }
+  if (screenStranger(state, message, context)) return
   hear(state, message, context)
   switch (message.kind) {
     case 'gossip-probe':

@@ -1,15 +1,16 @@
 import { isDoubted, isGone, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
 import { doubtfulZoneOf, type Misplacement, unknownDatacenterOf } from '../../model/membership/misplacement.ts'
 import { differenceOf, misplacementText } from '../../model/membership/misplacement-words.ts'
+import { barrierOf, isOfRemovedDatacenter } from '../../model/membership/removal-barrier.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { lastNamed } from '../../model/moves/step/transitions.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import { shareRemoval } from './gossip-identity.ts'
-import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { removeRow, setRow, setSelf } from './gossip-rows.ts'
+import { type Gist, type Gossip, gossipAgentOf, type SwimMessage } from './gossip-protocol.ts'
+import { removeRow, setRow, setSelf, takeRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
-import { syncWith } from './gossip-sync.ts'
+import { syncWith, takeSync } from './gossip-sync.ts'
 import { learnTable } from './gossip-buckets.ts'
 import {
   everybody,
@@ -276,6 +277,28 @@ export function isWelcome(state: GossipState, gist: Gist, context: GossipContext
   if (known === undefined || (!isGone(known.state) && gist.incarnation >= known.incarnation)) return true
   refused(state, isGone(known.state) ? 'removed' : 'old-incarnation', context)
   return false
+}
+
+/**
+ * An unknown sender that was let in without knowledge of a datacenter's removal may belong to that datacenter. Only its row can
+ * tell. Until that arrives, the two hosts compare their views, and nothing else that it says is accepted.
+ * @returns whether that has dealt with the message
+ */
+export function screenStranger(
+  state: GossipState,
+  message: Extract<SwimMessage, { gist: Gist }>,
+  context: GossipContext
+): boolean {
+  const { uid, from, incarnation } = message.gist
+  if (!state.isSettled || state.members.get(uid) !== undefined || incarnation >= barrierOf(state.members.members)) return false
+  if (message.kind === 'gossip-rows') {
+    const sender = message.members.find(member => member.uid === uid)
+    if (sender === undefined) return true
+    if (!isOfRemovedDatacenter(sender, state.members.members)) return false
+    takeRow(state, sender, undefined, uid, 'rows', context)
+  } else if (message.kind === 'gossip-sync') takeSync(state, message, context)
+  else syncWith(state, from, 'soon', context)
+  return true
 }
 
 export function refused(state: GossipState, reason: string, context: GossipContext): void {

@@ -1,3 +1,4 @@
+import { isOfRemovedDatacenter } from '../../model/membership/removal-barrier.ts'
 import { isGone, withState } from '../../model/membership/membership.ts'
 import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
 import { isDismissed } from '../../model/moves/step/transitions.ts'
@@ -54,7 +55,11 @@ export function endRun(state: GossipState): void {
 export function stopIfFormerRemoved(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   const isRejoining = state.formerly !== 0 && state.isSettled && self.standing === 'joining' && !isGone(self.state)
-  if (isRejoining && isDismissed(self, state.formerly, state.members.members)) shareRemoval(state, context)
+  if (!isRejoining) return
+  const { members } = state.members
+  const former = state.members.get(state.formerly) ?? state.remembered?.members.find(({ uid }) => uid === state.formerly)
+  if (isDismissed(self, state.formerly, members) || (former !== undefined && isOfRemovedDatacenter(former, members)))
+    shareRemoval(state, context)
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Ref } from '../../bus/bus.ts'
 import { membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { deathIn, isFreeToRemove, isOwner, lossOf, lossWarningOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { barrierRow, nextBarrier } from '../../model/membership/removal-barrier.ts'
 import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { beingRemoved, type Change, changesOf, possibleWitnessesOf, promisedChanges } from '../../model/moves/ring-change.ts'
@@ -10,7 +11,7 @@ import { leavesTwo } from '../../model/moves/ring-of-two.ts'
 import { diskOf, outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
-import { expelledRow, isSucceeding } from '../../model/moves/step/transitions.ts'
+import { isSucceeding } from '../../model/moves/step/transitions.ts'
 import { hasVotes, replicaCountsIn } from '../ring/bucket-table.ts'
 import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
@@ -406,8 +407,9 @@ export function takeRemoveDatacenter(
   if (why !== undefined) return refuse(replyTo, why, context)
   const dead = membersIn(state.members.members, dc).filter(member => !isGone(member.state))
   const hosts = dead.map(({ name }) => name).sort()
+  const barrier = nextBarrier(state.members.members)
   for (const member of membersIn(state.members.members, dc))
-    if (dead.includes(member) || member.isHealed === true) setRow(state, expelledRow(member), undefined, context)
+    if (dead.includes(member) || member.isHealed === true) setRow(state, barrierRow(member, barrier), undefined, context)
   context.log.warn({ dc, hosts }, 'removed a datacenter: do not restart its hosts with their data')
   // The removal is on this host's disk before the reply is sent.
   publish(state, context)

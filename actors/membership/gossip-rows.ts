@@ -1,6 +1,7 @@
 import { assert } from '../../model/assertion.ts'
 import { withKeptZone } from '../../model/kept-settings.ts'
 import { asJoined, isListed, isNewcomer, joinedGroupOf } from '../../model/moves/joint-join.ts'
+import { barrierOf, barrierRow, isBarrier, isOfRemovedDatacenter } from '../../model/membership/removal-barrier.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
 import { memberOf } from '../../model/membership/member-list.ts'
 import {
@@ -275,6 +276,10 @@ export function takeRow(
     const awaitsVerdict = state.isSettled && state.run.stage === 'asking' && isSuperseded(member)
     return awaitsVerdict ? undefined : takeSelf(state, member, context)
   }
+  const isUnknown = state.members.get(member.uid) === undefined
+  if (isUnknown && !isGone(member.state) && isOfRemovedDatacenter(member, state.members.members))
+    return setRow(state, barrierRow(member, barrierOf(state.members.members, member.dc)), undefined, context)
+  if (isBarrier(member)) removeBelow(state, member, context)
   const joined = isNewcomer(member) ? state.members.members.map(joinedGroupOf).find(group => isListed(member, group)) : undefined
   if (joined !== undefined) return takeRow(state, asJoined(member, joined), undefined, accuser, source, context)
   const known = state.members.get(member.uid)
@@ -301,6 +306,15 @@ export function takeRow(
   const hasMoved = member.incarnation > known.incarnation && shareOf(member) !== shareOf(known)
   if (hasMoved) setRow(state, isDoubted(known.state) ? member : withStanding(member, member.standing), about, context)
   takeClaim(state, state.members.get(member.uid)!, member, about, accuser, source, context)
+}
+
+/** The removal of a datacenter also covers the hosts that the removing host did not know, which may include this one. */
+function removeBelow(state: GossipState, { uid, dc, incarnation: barrier }: Member, context: GossipContext): void {
+  for (const member of state.members.members) {
+    if (member.dc !== dc || member.uid === uid || member.incarnation > barrier || isGone(member.state)) continue
+    if (member.uid === state.uid) takeSelf(state, barrierRow(member, barrier), context)
+    else setRow(state, barrierRow(member, barrier), undefined, context)
+  }
 }
 
 /**

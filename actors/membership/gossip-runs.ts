@@ -1,4 +1,5 @@
 import { correctsZone } from '../../model/kept-settings.ts'
+import { barrierOf, barrierRow, isOfRemovedDatacenter } from '../../model/membership/removal-barrier.ts'
 import { type HostRun, lacksRun, withTicksOf } from '../../model/membership/host-run.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { deadHeirsIn } from '../../model/moves/lost-hosts.ts'
@@ -199,6 +200,8 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   if (knocks) return false
   // Of two lone hosts that were told to join each other, one goes on.
   if (claim.cluster !== own.cluster) return hello.founded || !isAstray(state, context) || isFirstOfBoth ? answer('foreign') : true
+  if (isOfRemovedDatacenter(member, state.members.members))
+    return answer('gone', { members: [barrierRow(member, barrierOf(state.members.members, member.dc))] })
   const row = state.members.get(member.uid)
   const namesakes = state.members.members.filter(each => each.name === member.name && !isGone(each.state))
   const isGoneHere = row !== undefined && isGone(row.state)
