@@ -273,8 +273,10 @@ export function takeRow(
   admitGroup(state, joinedGroupOf(member) ?? [], context)
   if (member.uid === context.resources.self.uid) {
     // An old copy can hear that it was superseded before it gets its verdict, which decides whether it rejoins or shuts down.
-    const awaitsVerdict = state.isSettled && state.run.stage === 'asking' && isSuperseded(member)
-    return awaitsVerdict ? undefined : takeSelf(state, member, context)
+    const awaitsVerdict = state.isSettled && state.run.stage !== 'confirmed' && isSuperseded(member)
+    if (!awaitsVerdict) return takeSelf(state, member, context)
+    // Members that have recorded the run are not asked again, and the others may never answer.
+    return state.run.recorded.clear()
   }
   const isUnknown = state.members.get(member.uid) === undefined
   if (isUnknown && !isGone(member.state) && isOfRemovedDatacenter(member, state.members.members))

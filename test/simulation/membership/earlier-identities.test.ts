@@ -1,6 +1,8 @@
 // test: slow, seconds 300
 import t, { type Test } from 'tap'
 import { keyOfText } from '../../../model/key.ts'
+import { withState } from '../../../model/membership/membership.ts'
+import { asSuperseded } from '../../../model/moves/step/transitions.ts'
 import { downMs, LostHostsRig } from './lost-hosts-rig.ts'
 
 const others = ['h1', 'h2', 'h3']
@@ -139,6 +141,48 @@ for (const isRemoved of [false, true])
       }
     }
   )
+
+t.test('a copy that predates the last new uid reaches only another old copy at its start → both rejoin', async t => {
+  for (const seed of [1, 2, 3]) {
+    const rig = new LostHostsRig(seed, 5)
+    const { cluster } = rig
+    const restored = ['h4', 'h5']
+    const copies = restored.map(name => cluster.backUp(name))
+    rig.putBack('h4')
+    t.ok(rig.settles())
+    rig.lose(...restored)
+    cluster.network.partition([restored, others])
+    for (const [at, name] of restored.entries()) rig.putBack(name, copies[at])
+    rig.run(5_000)
+    cluster.network.heal()
+    rig.run(downMs)
+    rig.expectService(t, [...others, ...restored])
+  }
+})
+
+t.test('a member never records the run of a host, which is then superseded while it is cut off → it shuts down', async t => {
+  const rig = new LostHostsRig(1, 4)
+  const { cluster } = rig
+  const witnesses = ['h2', 'h3']
+  rig.lose('h1', 'h4')
+  cluster.start('h4')
+  rig.run(10_000)
+  cluster.network.partition([['h4'], others])
+  rig.run(60_000)
+  const { uid } = cluster.machine('h4')
+  for (const name of witnesses) cluster.kill(name, false)
+  // The simulator cannot run a second host named h4, so the witnesses only get the row that it would leave behind.
+  for (const name of witnesses) {
+    const machine = cluster.machine(name)
+    const members = machine.saved!.members.map(row => (row.uid === uid ? asSuperseded(withState(row, 'removed')) : row))
+    machine.saved = { ...machine.saved!, members }
+    cluster.start(name)
+  }
+  rig.run(10_000)
+  cluster.network.heal()
+  rig.run(60_000)
+  t.same(rig.running, witnesses)
+})
 
 t.test('a host is rejoining under a new uid → the others report that they reach it', async t => {
   const rig = new LostHostsRig(1, 4)
