@@ -2,7 +2,7 @@ import { hasValue } from '../../../model/mergeable/folded.ts'
 import { decodeOwed, owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
-import { mergedBytes } from '../../vnode/writes/merged-bytes.ts'
+import { recordToDeliver } from '../../vnode/repair/vnode-owed.ts'
 import { type Expedite, type Expedited, unconfirmedDeletes } from './adopt-protocol.ts'
 import type { SenderContext } from './owed-notes.ts'
 import type { OwedRecord } from './owed-queue.ts'
@@ -39,8 +39,7 @@ export function expedite(sender: Sender | undefined, message: Expedite, context:
 function owedRecordOf({ dc, partition, key }: Expedite, { resources: { store } }: SenderContext): OwedRecord | undefined {
   const note = readIfSound(store, partition, owedKeyOf(owedTagOf(dc), key))
   if (note === undefined) return undefined
-  const { digest, siblings: copy } = decodeOwed(note)
-  const own = readIfSound(store, partition, key)
-  const siblings = copy.length === 0 ? own : mergedBytes(own, copy, 'siblings')
-  return siblings && { key, partition, digest, siblings }
+  const owed = decodeOwed(note)
+  const siblings = recordToDeliver(store, partition, key, owed)
+  return siblings === undefined || siblings.length === 0 ? undefined : { key, partition, digest: owed.digest, siblings }
 }

@@ -13,7 +13,7 @@ import {
 } from '../../../model/repair/owed.ts'
 import { newest } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
-import { type Completion, CorruptRecord, type StorePage } from '../../../storage/record-store.ts'
+import { type Completion, CorruptRecord, type RecordStore, type StorePage } from '../../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
@@ -74,7 +74,10 @@ export class VnodeOwed {
         : mergedBytes(before === undefined || before.siblings.length === 0 ? undefined : before.siblings, siblings, resolver)
       // The copy, or the record of a former owner, may have versions that this write lacks. Delivering the write alone must then
       // not settle the note.
-      const due = isKeptHere || before === undefined ? copy : (this.#recordToDeliver(key, before, context) ?? copy)
+      const due =
+        isKeptHere || before === undefined
+          ? copy
+          : (recordToDeliver(context.resources.store, this.#partition, key, before) ?? copy)
       const digest = digestOf(due.length === 0 ? siblings : mergedBytes(due, siblings, resolver))
       const sinceMs = before?.sinceMs ?? context.wallMs()
       const isAhead = !this.#count.covers(owedKey)
@@ -141,7 +144,7 @@ export class VnodeOwed {
    */
   #redate(tag: number, key: Key, owed: Owed, context: VnodeContext): void {
     if (context.wallMs() - owed.sinceMs < redateMsMin) return
-    const record = this.#recordToDeliver(key, owed, context)
+    const record = recordToDeliver(context.resources.store, this.#partition, key, owed)
     const latest = record && newest(decodeSiblingsOrEmpty(record))
     const [owedKey, sinceMs] = [owedKeyOf(tag, key), Math.min(context.wallMs(), latest?.modifiedMs ?? Number.POSITIVE_INFINITY)]
     if (sinceMs - owed.sinceMs < redateMsMin) return
@@ -192,7 +195,7 @@ export class VnodeOwed {
         next = owedKeyOf(tag, `${bucketOf(key)}\x01` as Key)
         break
       }
-      const siblings = keysOnly ? nothing : this.#recordToDeliver(key, owed, context)
+      const siblings = keysOnly ? nothing : recordToDeliver(context.resources.store, this.#partition, key, owed)
       if (siblings === undefined) {
         damaged++
         continue
@@ -210,21 +213,6 @@ export class VnodeOwed {
       pairs.push({ key, sinceMs: owed.sinceMs, digest: owed.digest, siblings })
     }
     context.send(replyTo, { kind: 'owed', pairs, damaged, next: next === undefined ? undefined : keyOfOwed(next) })
-  }
-
-  /**
-   * The current record, which includes what was owed. Empty if there is none; undefined if it is damaged and may still be
-   * repaired.
-   */
-  #recordToDeliver(key: Key, { siblings }: Owed, { resources }: VnodeContext): Uint8Array | undefined {
-    try {
-      const own = resources.store.read(this.#partition, key)
-      if (siblings.length === 0) return own ?? nothing
-      return mergedBytes(own, siblings, 'siblings')
-    } catch (error) {
-      if (error instanceof CorruptRecord) return undefined
-      throw error
-    }
   }
 
   #read(owedKey: Key, context: VnodeContext): Owed | undefined {
@@ -277,5 +265,22 @@ export class VnodeOwed {
     const { assumed } = this.#count
     if (!assumed.has(tag)) this.#ledger.kept(this.#partition, tag, undefined, false)
     assumed.add(tag)
+  }
+}
+
+/** The current record, which includes what was owed. Empty if there is none; undefined if it is damaged and may still be repaired. */
+export function recordToDeliver(
+  store: Pick<RecordStore, 'read'>,
+  partition: number,
+  key: Key,
+  { siblings }: Owed
+): Uint8Array | undefined {
+  try {
+    const own = store.read(partition, key)
+    if (siblings.length === 0) return own ?? nothing
+    return mergedBytes(own, siblings, 'siblings')
+  } catch (error) {
+    if (error instanceof CorruptRecord) return undefined
+    throw error
   }
 }
