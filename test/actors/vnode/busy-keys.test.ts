@@ -99,7 +99,7 @@ t.test(
   }
 )
 
-t.test('stamps: any owners repeat any bursts of sets and deletes → they stay within about 100 ms of the clock', async () => {
+t.test('stamps: any owners repeat any bursts of sets and deletes → they stay within 120 ms of the clock', async () => {
   const run = fc.record({
     owner: fc.nat(limits.replicasMax),
     count: fc.constantFrom(1, 2, 12, 49, 50, 60, 140),

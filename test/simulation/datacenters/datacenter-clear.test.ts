@@ -10,17 +10,17 @@ import { type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datac
 let scripts = 0
 
 /** @returns a list that gets the outcome */
-function startClear({ cluster }: DatacentersRig, bucket = 'b'): (number | string)[] {
+function startClear({ cluster }: DatacentersRig): (number | string)[] {
   const outcomes: (number | string)[] = []
   const script = function* (): Script {
-    outcomes.push(yield* clearing(keyOfText(bucket, ''), false, () => 'h1'))
+    outcomes.push(yield* clearing(keyOfText('b', ''), false, () => 'h1'))
   }
   cluster.simulation.host(`script${++scripts}`).thread('client', { tree: treeOf(scripted, script) })
   return outcomes
 }
 
-function clear(rig: DatacentersRig, bucket?: string): number | string | undefined {
-  const outcomes = startClear(rig, bucket)
+function clear(rig: DatacentersRig): number | string | undefined {
+  const outcomes = startClear(rig)
   rig.until(() => outcomes.length > 0, 120_000)
   return outcomes[0]
 }
