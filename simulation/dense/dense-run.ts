@@ -94,6 +94,8 @@ class DenseRun implements DenseWorld {
   readonly #subject: DenseSubject
   /** The ring that each host has last told its actors. */
   readonly #rings = new Map<string, RingNews>()
+  /** The revision that each coordinator was last told. After its ring keeper restarts, it hears nothing until it subscribes again. */
+  readonly #toldRevisions = new Map<string, string>()
   readonly #keys = new Set<Key>()
   readonly #violations: Violation[] = []
   /** The disks that go back, each with the keys whose changes that undoes. */
@@ -226,11 +228,12 @@ class DenseRun implements DenseWorld {
   }
 
   #saw(seen: SeenMessage): void {
-    const { from, message } = seen
+    const { from, to, message } = seen
     if (message.kind === 'ring' && from?.endsWith('.ring-keeper') === true) {
       const news = message as RingNews
       if (this.#rings.get(hostOf(from))?.view.revision !== news.view.revision) this.#late.happened('ring')
       this.#rings.set(hostOf(from), news)
+      if (to.address.endsWith('.coordinator')) this.#toldRevisions.set(hostOf(from), news.view.revision)
     } else if (message.kind === 'raise-floor') this.#late.happened('floor')
     else if (message.kind === 'records-pushed') this.#late.happened('repair')
     const line = this.say && messageLine(seen)
@@ -328,6 +331,8 @@ class DenseRun implements DenseWorld {
     const { cluster } = this
     const views = this.#stableRings()?.map(({ view }) => view)
     if (views === undefined) return ['I16', undefined, 'the hosts do not agree on a ring in which all are up']
+    const behind = cluster.present.find(({ name }) => this.#toldRevisions.get(name) !== this.#rings.get(name)!.view.revision)
+    if (behind !== undefined) return ['I16', undefined, `the coordinator of ${behind.name} does not get the current ring`]
     if (this.#subject.isBusy === true) return ['I34', undefined, 'a clear does not end']
     if (this.#locks?.isBusy === true) return ['it comes to rest', undefined, 'the release of a lock does not end']
     const [differing] = disagreements(cluster, views, views[0]!.replicas)

@@ -65,6 +65,17 @@ t.test('dense: one of six hosts gets an old disk after the load → the final re
   t.strictSame(runDenseSeed({ seed: 833, kind: 'plain-counts' }).violations, [])
 })
 
+t.test('dense: a system thread restarts while a host is suspected → the final reads wait for the new ring', async t => {
+  t.strictSame(runDenseSeed({ seed: 606_467_785, kind: 'plain' }).violations, [])
+})
+
+t.test(
+  'I8: a read repair overtakes a write that replaces a value → the write gets a later timestamp than that value',
+  async t => {
+    t.strictSame(runDenseSeed({ seed: 842_747_144, kind: 'last-write-wins' }).violations, [])
+  }
+)
+
 t.test('dense: many touches of unknown outcome on a key with counts → the check of its history ends', async t => {
   t.strictSame(runDenseSeed({ seed: 4_101_490, kind: 'consistent-counts' }).violations, [])
 })
