@@ -158,11 +158,14 @@ class ShortMove {
       async ({ isWritable, reasons }) => {
         const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0)
         const { plan } = await insist(site, 'plan', () => site.admin(at, 'plan', { brief: true }))
-        const obstacle = plan === null ? await way.obstacle() : `the plan is ${plan.state}: ${plan.waits_for.join(', ')}`
-        // While a move goes on, some disks may be above their marks.
-        const isStuck = lacking.some(({ code }) => code !== 'no_room' || obstacle === undefined)
+        const obstacle =
+          plan === null
+            ? await way.obstacle()
+            : { text: `the plan is ${plan.state}: ${plan.waits_for.join(', ')}`, isSettled: false }
+        // While a move goes on, some disks may be above their marks. Afterwards, a full disk also holds up hints and repair.
+        const isStuck = lacking.some(({ code }) => code !== 'no_room' || (obstacle?.isSettled ?? true))
         if (isStuck && ++shortPolls === pollsShort) return lacking
-        return obstacle ?? (isWritable && lacking.length === 0 ? [] : 'there is no free space for writes')
+        return obstacle?.text ?? (isWritable && lacking.length === 0 ? [] : 'there is no free space for writes')
       }
     )
   }

@@ -1,4 +1,5 @@
 import { participantsOf, takesPart } from '../../actors/ring/participants.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { StoreError } from '../../api/requests/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { hintsOnDisk } from '../checks/hint-check.ts'
@@ -10,6 +11,12 @@ import type { Site } from './site.ts'
 /** The operator has done all that the manual and the cluster's answers say, and the cluster still does not serve. */
 export class DeadEnd extends Error {
   override readonly name = 'DeadEnd'
+}
+
+interface Obstacle {
+  readonly text: string
+  /** Whether the ring has settled, so that only replicas have to catch up. */
+  readonly isSettled: boolean
 }
 
 const pollMs = 1_000
@@ -65,7 +72,7 @@ export class WayBack {
     for (let polls = 1; ; polls++) {
       const obstacle = await this.obstacle()
       if (obstacle === undefined) return
-      if (site.clock.now() >= endMs) throw new DeadEnd(`no command is left to try after ${patienceMs / 1000} s: ${obstacle}`)
+      if (site.clock.now() >= endMs) throw new DeadEnd(`no command is left to try after ${patienceMs / 1000} s: ${obstacle.text}`)
       const [at = ''] = site.running
       if (polls % pollsPerQuestion === 0) await this.#askWhy(at)
       const named = new Map([...this.#answers.splice(0).join('\n').matchAll(namedRemoval)].map(words => [words[0], words]))
@@ -82,24 +89,34 @@ export class WayBack {
   }
 
   /** @returns what keeps the cluster from full service; undefined if nothing does */
-  async obstacle(): Promise<string | undefined> {
+  async obstacle(): Promise<Obstacle | undefined> {
     const site = this.#site
     const views: RingViews = new Map()
     for (const host of site.hosts) {
       const described = await answered(site.describe(host))
       if (described !== undefined) views.set(host, described.view)
     }
-    const { cluster, hosts } = site
+    const ofRing = this.#ringObstacle(views)
+    const text = ofRing ?? this.#replicaObstacle(views.get(site.hosts[0]!)!)
+    return text === undefined ? undefined : { text, isSettled: ofRing === undefined }
+  }
+
+  #ringObstacle(views: RingViews): string | undefined {
+    const { cluster, hosts, bystanders, lost } = this.#site
     const [wrong] = checkRings(views, hosts)
     if (wrong !== undefined) return wrong
     const view = views.get(hosts[0]!)!
-    const waiting = view.hosts.find(host => !takesPart(host) && !site.bystanders.has(host.name))
+    const waiting = view.hosts.find(host => !takesPart(host) && !bystanders.has(host.name))
     if (waiting !== undefined) return `${waiting.name} still waits for a plan`
     const unsettled = participantsOf(view).find(
-      ({ name, uid, state }) => state !== 'up' || site.lost.has(name) || cluster.machine(name).uid !== uid
+      ({ name, uid, state }) => state !== 'up' || lost.has(name) || cluster.machine(name).uid !== uid
     )
     if (unsettled !== undefined) return `${unsettled.name} is still in the ring as ${unsettled.state}`
-    if (view.moving !== 0 || resizingBuckets(cluster).length > 0) return 'data is still moving'
+    return view.moving !== 0 || resizingBuckets(cluster).length > 0 ? 'data is still moving' : undefined
+  }
+
+  #replicaObstacle(view: RingView): string | undefined {
+    const { cluster, hosts } = this.#site
     if (hosts.some(host => hintsOnDisk(cluster, host) > 0)) return 'hints are not delivered'
     return disagreements(cluster, [view, ...(view.others ?? []).map(other => ({ ...view, ...other }))], view.replicas)[0]?.text
   }
