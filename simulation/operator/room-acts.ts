@@ -43,6 +43,8 @@ export async function moveOnFullDisks(operator: Operator, act: Act): Promise<voi
   await new ShortMove({ operator, at, move, shortage, firstRemedy, ready, disks, probe }).play()
   await operator.verify(`${ready.text} on full disks`)
   disks.enlarge(site.running)
+  // If the next act kills a host before it has reported its larger disk, the others still plan with the full one.
+  site.wait(announceMs)
   if (move === 'n') await operator.configure(ballast, { n: null })
   await operator.awaitService()
   await probe.end()
