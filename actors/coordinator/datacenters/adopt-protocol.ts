@@ -51,7 +51,7 @@ export interface Expedite {
   readonly dc: string
   readonly partition: number
   readonly key: Key
-  /** As in `ClearOrder`. */
+  /** Whether hosts of that datacenter are away. */
   readonly isShortOfHosts: boolean
   readonly replyTo: Ref<Expedited>
 }

@@ -1,7 +1,9 @@
+import { fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
-import { decodeOwed, owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
+import { decodeOwed, type Owed, owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
-import { readIfSound } from '../../../storage/record-store.ts'
+import { CorruptRecord, type RecordStore } from '../../../storage/record-store.ts'
 import { recordToDeliver } from '../../vnode/repair/vnode-owed.ts'
 import { type Expedite, type Expedited, unconfirmedDeletes } from './adopt-protocol.ts'
 import type { SenderContext } from './owed-notes.ts'
@@ -21,6 +23,13 @@ export function expedite(sender: Sender | undefined, message: Expedite, context:
   const { dc, isShortOfHosts, replyTo } = message
   const record = owedRecordOf(message, context)
   if (sender === undefined || record === undefined) return context.send(replyTo, expedited)
+  if (record === 'damaged') {
+    const why = fault(
+      'corrupt_record',
+      `a record that has to be sent to datacenter ${dc} is damaged, and has not been repaired yet`
+    )
+    return context.send(replyTo, { kind: 'not-expedited', fault: why })
+  }
   const isRewritten = hasValue(decodeSiblings(record.siblings), context.wallMs())
   if (isRewritten && record.siblings.length > rewrittenBytesMax) return context.send(replyTo, expedited)
   // A full disk refuses values, and must not fail the clear that frees it. If hosts are away, the others may be too few for the
@@ -35,11 +44,25 @@ export function expedite(sender: Sender | undefined, message: Expedite, context:
   })
 }
 
-/** @returns undefined if the key has been delivered in the meantime, or nothing sound is left to send */
-function owedRecordOf({ dc, partition, key }: Expedite, { resources: { store } }: SenderContext): OwedRecord | undefined {
-  const note = readIfSound(store, partition, owedKeyOf(owedTagOf(dc), key))
-  if (note === undefined) return undefined
-  const owed = decodeOwed(note)
+/** @returns undefined if the key has been delivered in the meantime, or its write was refused */
+function owedRecordOf(
+  { dc, partition, key }: Expedite,
+  { resources: { store } }: SenderContext
+): OwedRecord | 'damaged' | undefined {
+  const owed = noteOf(store, partition, owedKeyOf(owedTagOf(dc), key))
+  if (owed === undefined) return undefined
   const siblings = recordToDeliver(store, partition, key, owed)
-  return siblings === undefined || siblings.length === 0 ? undefined : { key, partition, digest: owed.digest, siblings }
+  if (siblings === undefined) return 'damaged'
+  return siblings.length === 0 ? undefined : { key, partition, digest: owed.digest, siblings }
+}
+
+/** A damaged note still says that the key is owed. It then stands for the record that this host holds. */
+function noteOf(store: Pick<RecordStore, 'read'>, partition: number, owedKey: Key): Owed | undefined {
+  try {
+    const note = store.read(partition, owedKey)
+    return note && decodeOwed(note)
+  } catch (error) {
+    if (error instanceof CorruptRecord) return { sinceMs: 0, digest: 0, siblings: new Uint8Array(0) }
+    throw error
+  }
 }

@@ -4,7 +4,7 @@ import { heldIn } from '../../../model/consistent/held.ts'
 import { shownContext } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { hintsStartOf, keyOfHint } from '../../../model/repair/hint.ts'
-import { decodeOwed, keyOfOwed, owedStartOf, owedTagOf } from '../../../model/repair/owed.ts'
+import { owedStartOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { recordInVersion } from '../../../model/jobs/envelope.ts'
 import { lacksValue } from '../../../model/jobs/job-record.ts'
 import { type KeyRange, rangeBeyond, rangeOfPrefix } from '../../../model/key-range.ts'
@@ -22,12 +22,21 @@ import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordin
 import { type Expedite, type Expedited, unconfirmedDeletes } from '../../coordinator/datacenters/adopt-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
-import { hostNamed, type HostView, storesPromptly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import {
+  hostNamed,
+  hostsOfAll,
+  type HostView,
+  storesPromptly,
+  ownersOf,
+  type RingView,
+  vnodeAddressOf
+} from '../../ring/ring-view.ts'
 import type { ListReply } from '../../vnode/list-protocol.ts'
 import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { isDeclined } from '../../vnode/writes/declined-values.ts'
+import { awaitedKeysIn, notesMax } from './awaited-keys.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
 import { ExpediteWindow } from './expedite-window.ts'
 import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
@@ -73,7 +82,7 @@ interface Job {
   /** Reads the next page of the last range. */
   scan?: RangeScan | undefined
   found: Found[]
-  /** Wall-clock time of its last delete, or of its start. Younger notes are skipped, or writers could keep it going for ever. */
+  /** Wall-clock time of its last delete, or of its start: see `awaitedKeysIn`. */
   deletedMs: number
   readonly window: ExpediteWindow
   /** The latest order, and the view and properties when it arrived. */
@@ -296,7 +305,7 @@ class Clearer {
       return { job, found: [found] }
     }
     if (found.action === 'expedite') {
-      const { isShortOfHosts } = job.order
+      const isShortOfHosts = hostsOfAll(job.view).some(host => host.dc === found.dc && !takesPart(host, job.order))
       context.send(this.#coordinator, { kind: 'expedite', dc: found.dc, partition, key, isShortOfHosts, replyTo }, askMs)
       return { job, found: [found] }
     }
@@ -320,7 +329,8 @@ class Clearer {
     const isOver = (): boolean => !wantsMore(job) || context.now() >= job.startedMs + stepMs
     const resume = (): void => void context.background('clear', { kind: 'scan-on', id: job.id })
     if (isOver()) return this.#reply(job, context)
-    job.scan ??= new RangeScan({ pairsMax: scannedMax, bytesMax: foundBytesMax, ...job.ranges.at(-1)! })
+    const range = job.ranges.at(-1)!
+    job.scan ??= new RangeScan({ pairsMax: range.dc === undefined ? scannedMax : notesMax, bytesMax: foundBytesMax, ...range })
     const page = job.scan.advance(context.resources.store, resume)
     if (page === undefined) return
     takePage(job, page, context)
@@ -440,13 +450,14 @@ function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
 }
 
 /** Takes a page of the last range. The keys of a partition stay together, so that they are deleted in lists. */
-function takePage(job: Job, { pairs, next }: RangePage, context: ClearerContext): void {
+function takePage(job: Job, page: RangePage, context: ClearerContext): void {
+  const { pairs, next } = page
   const { partitions, range, dc } = job.ranges.pop()!
   job.scan = undefined
-  for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
-    if (dc === undefined) note(job, partition, key, siblings, context)
-    else if (decodeOwed(siblings).sinceMs <= job.deletedMs)
-      job.found.push({ action: 'expedite', key: keyOfOwed(key), partition, dc })
+  if (dc === undefined)
+    for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
+      note(job, partition, key, siblings, context)
+  else for (const each of awaitedKeysIn(page, job.deletedMs, context)) job.found.push({ action: 'expedite', dc, ...each })
   // A clear needs no order, so a long range continues partition by partition, with fewer seeks and longer lists.
   if (next !== undefined)
     for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next), dc })

@@ -11,8 +11,7 @@ import {
   owedStartOf,
   tagOfOwed
 } from '../../../model/repair/owed.ts'
-import { newest } from '../../../model/versions/siblings.ts'
-import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { type Completion, CorruptRecord, type RecordStore, type StorePage } from '../../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
@@ -139,14 +138,10 @@ export class VnodeOwed {
 
   /**
    * A key that is written more often than once a round trip always has a note. Its age starts over when one of the writes has
-   * arrived, or the datacenter would seem to fall ever further behind. It never gets younger than the latest write, which is still
-   * missing there, since a clear waits only for notes that are as old as its deletes.
+   * arrived, or the datacenter would seem to fall ever further behind.
    */
   #redate(tag: number, key: Key, owed: Owed, context: VnodeContext): void {
-    if (context.wallMs() - owed.sinceMs < redateMsMin) return
-    const record = recordToDeliver(context.resources.store, this.#partition, key, owed)
-    const latest = record && newest(decodeSiblingsOrEmpty(record))
-    const [owedKey, sinceMs] = [owedKeyOf(tag, key), Math.min(context.wallMs(), latest?.modifiedMs ?? Number.POSITIVE_INFINITY)]
+    const [owedKey, sinceMs] = [owedKeyOf(tag, key), context.wallMs()]
     if (sinceMs - owed.sinceMs < redateMsMin) return
     if (this.#count.covers(owedKey)) this.#ledger.redated(this.#partition, tag, owed.sinceMs, sinceMs)
     context.resources.store.write(this.#partition, owedKey, encodeOwed({ ...owed, sinceMs }), 'committed', this.#settled(context))

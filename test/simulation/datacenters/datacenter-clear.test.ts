@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { ExpediteWindow } from '../../../actors/repair/erasure/expedite-window.ts'
-import { type Key, keyOfText } from '../../../model/key.ts'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
+import { owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { clearing, type Script, scripted } from '../../../simulation/clients/clear-crew.ts'
 import { treeOf } from '../../../simulation/clients/client-crew.ts'
 import { fits } from '../../patterns.ts'
-import { type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
+import { type DatacentersRig, datacenters, keysNamed, owedOnDisk, partitions } from './datacenters-cluster.ts'
 
 let scripts = 0
 
@@ -147,6 +148,46 @@ t.test('clear: one of two owners in the other datacenter is down → it succeeds
     []
   )
 })
+
+t.test('I34: a host of this datacenter is down, and the other one refuses the deletes → the clear fails', async t => {
+  const rig = datacenters({ seed: 6, threads: 1, isRepairing: false })
+  rig.cluster.kill('h3', false)
+  rig.run(15_000)
+  hold(rig, 'adopt-page')
+  fill(rig, keysNamed(3))
+  for (const host of rig.namesOf('dc2')) rig.cluster.machine(host).disk.isBusy = true
+  t.match(String(clear(rig)), 'datacenter dc2 has not confirmed the deletes')
+})
+
+t.test('I34: a clock is set back between the writes and a clear → it still sends the deletes', async t => {
+  const rig = distant(7)
+  hold(rig, 'adopt-page')
+  rig.cluster.host('h1').skew(2_000)
+  fill(rig, keysNamed(30))
+  rig.cluster.host('h1').skew(0)
+  t.equal(clear(rig), 30)
+  rig.run(200)
+  t.same(owedOnDisk(rig), [])
+})
+
+for (const [what, storedKeyOf] of [
+  ['tombstone', (key: Key) => key],
+  ['note', (key: Key) => owedKeyOf(owedTagOf('dc2'), key)]
+] as const)
+  t.test(`I34: the ${what} of an owed delete is damaged → a clear still gets the delete to the other datacenter`, async t => {
+    const rig = datacenters({ seed: 8, threads: 1 })
+    const key = keyOfText('b', 'k')
+    const held = hold(rig, 'adopt-page')
+    fill(rig, [key])
+    const withValue = held.splice(0)
+    rig.client.delete('h1', key)
+    rig.run(200)
+    rig.cluster.machine('h1').disk.corrupt(partitionOf(positionOf(key), partitions), storedKeyOf(key))
+    t.equal(clear(rig), 0)
+    for (const deliver of withValue) deliver()
+    rig.run(200)
+    t.same([rig.client.values('h5', key, all), rig.cluster.crashes], [[], []])
+  })
 
 t.test('clear: keys get large values again and again, and the link is full → it does not wait for them', async t => {
   const rig = distant(6)

@@ -128,6 +128,17 @@ t.test('a key is always written again before its last write is confirmed → the
   t.same(await rig.reasons(), [])
 })
 
+t.test('a key is always touched again before its last touch is confirmed → the datacenter is not behind', async t => {
+  const rig = await new DistantRig(1, 400).setUp({ ttl: 900 })
+  const bucket = rig.store.bucket('b')
+  await rig.during(bucket.set('k', 1))
+  for (let touch = 0; touch < 240; touch++) {
+    await rig.during(bucket.touch('k', 900))
+    rig.wait(200)
+  }
+  t.same(await rig.reasons(), [])
+})
+
 t.test('a burst of writes at each_quorum finds a wide link idle, at 300 ms → all succeed in time', async t => {
   const rig = await new DistantRig(1, 300).setUp({ ttl: 900 })
   const write = (at: number) => rig.store.bucket('b').set(`k${at}`, randomBytes(8_000), { consistency: 'each_quorum' })
