@@ -100,7 +100,9 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
   return (
     <Card title="Latest changes">
       {latest.length === 0 ? (
-        <Empty title="No changes">No host has changed state since the host that serves this page started.</Empty>
+        <Empty title="No changes">
+          No host in this datacenter has changed state since the host that serves this page started.
+        </Empty>
       ) : (
         <ol class="changes">
           {latest.map(({ atMs, host, before, state }) => (
