@@ -35,7 +35,8 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
     return remove()
   })
   const { removed, warning } = first
-  if (warning !== undefined) await terminal.errors.write(`warning: ${warning}\n`)
+  const advice = 'Make sure that its hosts are shut down, because hosts that are only unreachable continue to accept writes'
+  if (warning !== undefined) await terminal.errors.write(`warning: ${warning}. ${advice}\n`)
   const endMs = terminal.clock.now() + flags.within * 1_000
   let shown = first
   while (shown.cursor !== undefined && terminal.clock.now() < endMs) {
