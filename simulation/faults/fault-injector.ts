@@ -7,7 +7,7 @@ import { ringMembers } from '../../model/membership/membership.ts'
 import { isHealing } from '../../model/moves/ring-change.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { Random } from '../../runtime/random.ts'
-import { faultText, type PlannedFault } from './fault-plan.ts'
+import { faultText, makesSingleCopies, type PlannedFault } from './fault-plan.ts'
 import { PlanOperator } from './plan-operator.ts'
 import type { Machine, MachineSnapshot, SimulatedCluster } from '../cluster/simulated-cluster.ts'
 
@@ -54,6 +54,7 @@ export class FaultInjector {
   /** @param buckets those of the clients' workloads */
   schedule(faults: readonly PlannedFault[], buckets: readonly string[] = []): void {
     this.#buckets = buckets
+    this.#plans.hasSingleCopies ||= faults.some(makesSingleCopies)
     const { simulation } = this.#cluster
     for (const fault of faults) {
       const actions = this.#actionsOf(fault)

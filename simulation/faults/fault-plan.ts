@@ -292,21 +292,24 @@ function drawOutage(host: string, { hosts, datacenters = [hosts], fromMs, untilM
   }
 }
 
+export function makesSingleCopies(fault: PlannedFault): boolean {
+  return fault.kind === 'replicas' && fault.n === 1
+}
+
 /**
  * A single copy does not survive the loss of a disk. So a plan has either such a loss, or buckets with n = 1. Healing gives up
  * a disk too, so a plan with an outage has no other loss.
  * @param keepsSingleCopies which of the two it keeps if it has both
  */
 export function survivable(faults: readonly PlannedFault[], keepsSingleCopies: boolean): readonly PlannedFault[] {
-  const isSingle = (fault: PlannedFault): boolean => fault.kind === 'replicas' && fault.n === 1
   const isLoss = ({ kind }: PlannedFault): boolean => destructive.includes(kind)
   const outage = faults.find(({ kind }) => kind === 'outage')
   if (outage !== undefined) {
     const isKept = ({ atMs }: PlannedFault): boolean => atMs > outage.atMs + outage.lastsMs || atMs % besideOutage === 0
     return faults.filter(fault => fault === outage || (!isLoss(fault) && isKept(fault)))
   }
-  if (!faults.some(isSingle) || !faults.some(isLoss)) return faults
-  return faults.filter(fault => !(keepsSingleCopies ? isLoss(fault) : isSingle(fault)))
+  if (!faults.some(makesSingleCopies) || !faults.some(isLoss)) return faults
+  return faults.filter(fault => !(keepsSingleCopies ? isLoss(fault) : makesSingleCopies(fault)))
 }
 
 /** For faults that hosts need more time to handle. */

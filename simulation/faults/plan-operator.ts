@@ -19,6 +19,8 @@ export interface PlanCourse {
 
 /** Stages, commits, pauses and aborts changes, each time at any host that can currently receive messages. */
 export class PlanOperator {
+  /** Whether a fault gives some bucket n = 1. */
+  hasSingleCopies = false
   readonly #cluster: SimulatedCluster
   readonly #chance: Random
   readonly #order: (host: string, order: PlanOrder) => void
@@ -44,7 +46,7 @@ export class PlanOperator {
         // A host that knows of a committed plan would refuse another change.
         if (wanted !== undefined && host !== undefined && planIn(host.saved?.members ?? [])?.plan.isCommitted !== true) {
           this.#order(host.name, { what: 'stage', change: wanted })
-          simulation.at(nowMs + orderMs / 2, () => this.#orderAnyHost({ what: 'commit' }))
+          simulation.at(nowMs + orderMs / 2, () => this.#orderAnyHost({ what: this.#wouldLoseKeys() ? 'abort' : 'commit' }))
         }
       }
       simulation.at(nowMs + orderMs, ask)
@@ -75,6 +77,12 @@ export class PlanOperator {
   hasWeight(machine: Machine, weight: number): boolean {
     const row = this.rowOf(machine)
     return row !== undefined && (isGone(row.state) || (row.weight === weight && row.nextWeight === undefined))
+  }
+
+  /** A plan that replaces a dead host warns that the single copies on that host will be lost. */
+  #wouldLoseKeys(): boolean {
+    const changes = this.#cluster.machines.flatMap(machine => this.rowOf(machine)?.plan?.changes ?? [])
+    return this.hasSingleCopies && changes.some(change => change.kind === 'replace' && change.isDead)
   }
 
   #orderAnyHost(order: PlanOrder): void {
