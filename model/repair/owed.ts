@@ -22,6 +22,9 @@ export interface Owed {
   readonly siblings: Uint8Array
 }
 
+/** What a damaged note still says: the record that this host holds is owed. */
+export const damagedNote: Owed = Object.freeze({ sinceMs: 0, digest: 0, siblings: new Uint8Array(0) })
+
 /** Number that stands for a datacenter in storage keys: a 32-bit hash of its name. */
 export function owedTagOf(dc: string): number {
   return hashOfText(dc)

@@ -1,7 +1,7 @@
 import { fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
-import { decodeOwed, type Owed, owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
+import { damagedNote, decodeOwed, type Owed, owedKeyOf, owedTagOf } from '../../../model/repair/owed.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { CorruptRecord, type RecordStore } from '../../../storage/record-store.ts'
 import { recordToDeliver } from '../../vnode/repair/vnode-owed.ts'
@@ -56,13 +56,12 @@ function owedRecordOf(
   return siblings.length === 0 ? undefined : { key, partition, digest: owed.digest, siblings }
 }
 
-/** A damaged note still says that the key is owed. It then stands for the record that this host holds. */
 function noteOf(store: Pick<RecordStore, 'read'>, partition: number, owedKey: Key): Owed | undefined {
   try {
     const note = store.read(partition, owedKey)
     return note && decodeOwed(note)
   } catch (error) {
-    if (error instanceof CorruptRecord) return { sinceMs: 0, digest: 0, siblings: new Uint8Array(0) }
+    if (error instanceof CorruptRecord) return damagedNote
     throw error
   }
 }

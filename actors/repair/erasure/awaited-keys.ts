@@ -1,6 +1,6 @@
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
-import { decodeOwed, keyOfOwed } from '../../../model/repair/owed.ts'
+import { damagedNote, decodeOwed, keyOfOwed } from '../../../model/repair/owed.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import { vnodeNameOf } from '../../ring/ring-view.ts'
@@ -21,16 +21,20 @@ export const notesMax = 16
 export function awaitedKeysIn(
   { pairs, corrupt }: RangePage,
   deletedMs: number,
-  context: Pick<Context<VnodeReply, StoreResources>, 'resources' | 'thread' | 'wallMs' | 'send' | 'replyRef'>
+  context: Pick<Context<VnodeReply, StoreResources>, 'resources' | 'thread' | 'send' | 'replyRef'>
 ): RangePage['corrupt'] {
-  const awaited = pairs.filter(({ partition, key: owedKey, siblings: note }) => {
-    const [key, owed] = [keyOfOwed(owedKey), decodeOwed(note)]
+  const notes = [
+    ...pairs.map(({ partition, key, siblings }) => ({ partition, key: keyOfOwed(key), owed: decodeOwed(siblings) })),
+    ...corrupt.map(({ partition, key }) => ({ partition, key: keyOfOwed(key), owed: damagedNote }))
+  ]
+  const awaited = notes.filter(({ partition, key, owed }) => {
     const record = recordToDeliver(context.resources.store, partition, key, owed)
-    if (record !== undefined) return owed.sinceMs <= deletedMs || !hasValue(decodeSiblingsOrEmpty(record), context.wallMs())
+    // A new value that has expired is no delete.
+    if (record !== undefined) return owed.sinceMs <= deletedMs || !hasValue(decodeSiblingsOrEmpty(record), 0)
     // A vnode that reads a damaged record has it repaired.
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
     context.send(vnode, { kind: 'inspect', key, replyTo: context.replyRef<VnodeReply>(0) })
     return true
   })
-  return [...awaited, ...corrupt].map(({ partition, key }) => ({ partition, key: keyOfOwed(key) }))
+  return awaited.map(({ partition, key }) => ({ partition, key }))
 }

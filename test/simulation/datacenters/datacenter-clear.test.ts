@@ -170,24 +170,25 @@ t.test('I34: a clock is set back between the writes and a clear → it still sen
   t.same(owedOnDisk(rig), [])
 })
 
-for (const [what, storedKeyOf] of [
-  ['tombstone', (key: Key) => key],
-  ['note', (key: Key) => owedKeyOf(owedTagOf('dc2'), key)]
-] as const)
-  t.test(`I34: the ${what} of an owed delete is damaged → a clear still gets the delete to the other datacenter`, async t => {
-    const rig = datacenters({ seed: 8, threads: 1 })
-    const key = keyOfText('b', 'k')
-    const held = hold(rig, 'adopt-page')
-    fill(rig, [key])
-    const withValue = held.splice(0)
-    rig.client.delete('h1', key)
-    rig.run(200)
-    rig.cluster.machine('h1').disk.corrupt(partitionOf(positionOf(key), partitions), storedKeyOf(key))
-    t.equal(clear(rig), 0)
-    for (const deliver of withValue) deliver()
-    rig.run(200)
-    t.same([rig.client.values('h5', key, all), rig.cluster.crashes], [[], []])
-  })
+for (const damaged of [['tombstone'], ['note'], ['tombstone', 'note']] as const)
+  t.test(
+    `I34: an owed delete has a damaged ${damaged.join(' and ')} → a clear still gets the delete to the other datacenter`,
+    async t => {
+      const rig = datacenters({ seed: 8, threads: 1 })
+      const key = keyOfText('b', 'k')
+      const held = hold(rig, 'adopt-page')
+      fill(rig, [key])
+      const withValue = held.splice(0)
+      rig.client.delete('h1', key)
+      rig.run(200)
+      const stored = { tombstone: key, note: owedKeyOf(owedTagOf('dc2'), key) }
+      for (const what of damaged) rig.cluster.machine('h1').disk.corrupt(partitionOf(positionOf(key), partitions), stored[what])
+      t.equal(clear(rig), 0)
+      for (const deliver of withValue) deliver()
+      rig.run(200)
+      t.same([rig.client.values('h5', key, all), rig.cluster.crashes], [[], []])
+    }
+  )
 
 t.test('clear: keys get large values again and again, and the link is full → it does not wait for them', async t => {
   const rig = distant(6)
