@@ -144,6 +144,8 @@ class Search {
   readonly #observed: ReadonlySet<string | null | undefined>
   /** Those values, if counts may have added to them. */
   readonly #sums: readonly string[]
+  /** Whether a count of unknown outcome has a time to live. */
+  readonly #mayCountSetExpiry: boolean
   /** For each value, the known operations that observed it. */
   readonly #observers = new Map<string, number[]>()
 
@@ -152,6 +154,7 @@ class Search {
     this.#unknown = unknown
     this.#observed = new Set([...known, ...unknown].map(({ kind, expected, value }) => (kind === 'read' ? value : expected)))
     this.#sums = hasCounts([...known, ...unknown]) ? [...this.#observed].filter(value => typeof value === 'string') : []
+    this.#mayCountSetExpiry = unknown.some(({ by, expires }) => by !== undefined && expires !== undefined)
     for (const [index, { kind, expected, value }] of known.entries()) {
       const observed = kind === 'read' ? value : kind === 'swap' ? expected : undefined
       if (typeof observed === 'string') this.#observers.set(observed, [...(this.#observers.get(observed) ?? []), index])
@@ -193,10 +196,11 @@ class Search {
       if (point.unknown.includes(index) || !mayCome(operation)) continue
       const after = contentAfter(operation, content)
       const isObserved = this.#observed.has(after.value) || this.#isInSum(after.value)
-      // The operation matters only if its value was observed or may expire, or makes one of the next operations possible.
+      // The operation matters only if its value was observed or may expire, or makes one of the next operations possible. If it
+      // removes an expiry, a count may then set an earlier one.
       const isUseful =
         isObserved ||
-        (after.expires !== undefined && after.expires !== content.expires) ||
+        (after.expires !== content.expires && (after.expires !== undefined || this.#mayCountSetExpiry)) ||
         next.some(each => takesEffect(this.#known[each]!, after) && !takesEffect(this.#known[each]!, content))
       // Operations that leave the same behind are interchangeable, so only the first is tried.
       const result = `${operation.kind} ${operation.expected} ${after.value === null || isObserved ? after.value : ''} ${after.expires?.join()}`

@@ -40,6 +40,7 @@ const lostCount = (by: number, calledMs: number): KeyOperation => ({
   returnedMs: unknown
 })
 const window: KeyOperation = { ...count(1, 1, 0, 1), expires: [10, 11] }
+const lasting: KeyOperation = { ...write('1', 0, 1), expires: [100, 101] }
 const brief: KeyOperation = { ...write('a', 0, 1), expires: [10, 11] }
 
 const cases: readonly (readonly [string, readonly KeyOperation[], 'linearizable' | 'violated'])[] = [
@@ -59,6 +60,12 @@ const cases: readonly (readonly [string, readonly KeyOperation[], 'linearizable'
   ['one shows twice', [lostCount(1, 0), read('1', 1, 2), write(null, 3, 4), count(2, 3, 5, 6)], 'violated'],
   ['a count keeps the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, count(4, 4, 12, 13)], 'linearizable'],
   ['it extends the expiry', [window, { ...count(2, 3, 2, 3), expires: [20, 21] }, read('3', 12, 13)], 'violated'],
+  ['a count sets an earlier expiry', [lasting, { ...lostCount(4, 4), expires: [6, unknown] }, read(null, 8, 9)], 'violated'],
+  [
+    'it does so after a write of unknown outcome has removed the expiry',
+    [lasting, swap('1', '2', 2, unknown), { ...lostCount(4, 4), expires: [6, unknown] }, read(null, 8, 9)],
+    'linearizable'
+  ],
   ['two callers take one value', [write('a', 0, 1), swap('a', null, 2, 5), swap('a', null, 3, 6)], 'violated'],
   ['a value expires in time', [brief, read('a', 8, 9), read(null, 10, 12), swap(null, 'b', 13, 14)], 'linearizable'],
   ['it expires early', [brief, read(null, 8, 9)], 'violated'],
