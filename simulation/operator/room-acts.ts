@@ -164,7 +164,8 @@ class ShortMove {
           plan === null
             ? await way.obstacle()
             : { text: `the plan is ${plan.state}: ${plan.waits_for.join(', ')}`, isSettled: false }
-        // While a move goes on, some disks may be above their marks. Afterwards, a full disk also holds up hints and repair.
+        // Disks may exceed the high-water mark while data is moving. If one is still full when the move has finished, the operator
+        // has to free it, because hints and repairs cannot be written to it.
         const isStuck = lacking.some(({ code }) => code !== 'no_room' || (obstacle?.isSettled ?? true))
         if (isStuck && ++shortPolls === pollsShort) return lacking
         return obstacle?.text ?? (isWritable && lacking.length === 0 ? [] : 'there is no free space for writes')

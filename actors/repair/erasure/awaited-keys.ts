@@ -29,7 +29,7 @@ export function awaitedKeysIn(
   ]
   const awaited = notes.filter(({ partition, key, owed }) => {
     const record = recordToDeliver(context.resources.store, partition, key, owed)
-    // A new value that has expired is no delete.
+    // Expiry is ignored here, so that an expired value is not mistaken for a delete.
     if (record !== undefined) return owed.sinceMs <= deletedMs || !hasValue(decodeSiblingsOrEmpty(record), 0)
     // A vnode that reads a damaged record has it repaired.
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
