@@ -163,18 +163,23 @@ async function checkNothingLeft(operator: Operator, at: string, before: RingView
     ...reasons.filter(({ host }) => !site.bystanders.has(host ?? '') || site.lost.has(host!)).map(({ detail }) => detail)
   ]
   if (left.length > 0) ports.check.report('I58', undefined, `a corrected mistake has left ${union(left, []).join(', ')}`)
-  if (before.hasTeams === true && isEven(before)) checkTeams(operator, view, 'a corrected mistake')
+  if (before.hasTeams === true && isEven(before)) checkTeams(operator, view, 'a corrected mistake', matesIn(before))
 }
 
-function checkTeams({ ports }: Operator, view: RingView, after: string): void {
+/** @param earlier the mates before the act, since a removal may have left a gap in a team (docs/zones.md#teams) */
+function checkTeams({ ports }: Operator, view: RingView, after: string, earlier = new Map<string, string[]>()): void {
   if (view.hasTeams !== true) return ports.check.report('I58', undefined, `after ${after}, the cluster has no teams`)
   if (!isEven(view)) return
-  const mates = matesOf(view.owners.map(owners => owners.map(index => view.hosts[index]!.name)))
-  const [host, others] = [...mates].find(([, each]) => each.length >= view.replicas) ?? []
+  const hasGained = (host: string, mates: string[]): boolean => without(mates, earlier.get(host) ?? []).length > 0
+  const [host, others] = [...matesIn(view)].find(([name, mates]) => mates.length >= view.replicas && hasGained(name, mates)) ?? []
   if (host !== undefined) ports.check.report('I58', undefined, `after ${after}, ${host} shares data with ${others!.join(', ')}`)
 }
 
-/** Whether there are N zones with the same number of equal hosts, so that each host has only the mates of its team. */
+function matesIn(view: RingView): Map<string, string[]> {
+  return matesOf(view.owners.map(owners => owners.map(index => view.hosts[index]!.name)))
+}
+
+/** Whether there are N zones with the same number of equal hosts, so that every team can be complete. */
 function isEven(view: RingView): boolean {
   const hosts = participantsOf(view)
   const sizes = hosts.map(({ zone }) => hosts.filter(other => other.zone === zone).length)
