@@ -43,6 +43,7 @@ t.test(
     t.equal((await command.ended).status, 0, command.err)
     const warning = 'dc2 was removed without a complete handover: any writes that it had not delivered are lost'
     t.same(JSON.parse(command.out), { datacenter: 'dc2', removed: lost.sort(), warning })
+    t.match(command.err, `warning: ${warning}. Make sure that its hosts are shut down`)
     await bucket.put('after', 'three', { consistency: 'each_quorum', timeoutMs: 10_000 })
     t.equal((await hosts()).length, 2)
 

@@ -95,28 +95,32 @@ t.test('I34: the deletes of a clear do not reach the other datacenter → it fai
   t.same(owedOnDisk(rig), [])
 })
 
-t.test('clear: other keys are owed, and new keys keep coming → it sends neither ahead, and ends', async t => {
-  const rig = distant(3)
-  hold(rig, 'adopt-page')
-  const other = keyOfText('other', 'k')
-  fill(rig, [other, ...keysNamed(manyKeys)])
-  const outcomes = startClear(rig)
-  const later: Key[] = []
-  for (let turn = 1_000; outcomes.length === 0 && turn < 1_600; turn++, rig.run(50))
-    for (const key of keysNamed(20, `later-${turn}`)) {
-      later.push(key)
-      rig.client.startPut('h1', key, 'new')
-    }
-  t.type(outcomes[0], 'number')
-  const owed = owedOnDisk(rig)
-  // Those that were written during the deletes may have been sent.
-  t.ok(later.slice(later.length / 2).every(key => owed.includes(key)))
-  t.ok(owed.includes(other))
-  t.same(
-    owed.filter(key => key.startsWith(keyOfText('b', 'key'))),
-    []
-  )
-})
+for (const [what, ttl] of [
+  ['new keys', undefined],
+  ['new keys that soon expire', 1]
+] as const)
+  t.test(`clear: other keys are owed, and ${what} keep coming → it sends neither ahead, and ends`, async t => {
+    const rig = distant(3)
+    hold(rig, 'adopt-page')
+    const other = keyOfText('other', 'k')
+    fill(rig, [other, ...keysNamed(manyKeys)])
+    const outcomes = startClear(rig)
+    const later: Key[] = []
+    for (let turn = 1_000; outcomes.length === 0 && turn < 1_600; turn++, rig.run(50))
+      for (const key of keysNamed(20, `later-${turn}`)) {
+        later.push(key)
+        rig.client.startPut('h1', key, 'new', ttl)
+      }
+    t.type(outcomes[0], 'number')
+    const owed = owedOnDisk(rig)
+    // Those that were written during the deletes may have been sent.
+    t.ok(later.slice(later.length / 2).every(key => owed.includes(key)))
+    t.ok(owed.includes(other))
+    t.same(
+      owed.filter(key => key.startsWith(keyOfText('b', 'key'))),
+      []
+    )
+  })
 
 t.test('I34: old values are confirmed while a clear sends its deletes → it still sends the deletes of those keys', async t => {
   const rig = distant(4)
