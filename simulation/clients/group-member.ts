@@ -39,7 +39,7 @@ export const groupMember: Behaviour<MemberState, MemberMessage, GroupMemberArgum
 
   start(args, context) {
     context.after(0, { kind: 'pull' })
-    return { args, life: 0, since: 'first', seen: 0, failures: 0, request: 0 }
+    return { args, life: 0, since: '', seen: 0, failures: 0, request: 0 }
   },
 
   receive(state, message, context) {
@@ -69,7 +69,7 @@ function pull(state: MemberState, context: MemberContext, leavesAfter?: number):
   // Every other consumer begins at the next host, as if the group's host had been replaced.
   const host = hosts[((state.life >> 1) + state.failures) % hosts.length]!
   const replyTo = context.replyRef<ChangesPulled | Refused>(++state.request)
-  const share = { group: 'g', member: `${context.host}-${state.life}`, seen, leavesAfter }
+  const share = { group: 'g', member: `${context.host}-${state.life}`, seen, leavesAfter, startsFirst: true }
   const request: PullChanges = { kind: 'pull-changes', bucket: args.bucket, prefix: '', since, waitMs, share, replyTo }
   context.send(refTo<PullChanges>(feedServerOf(threadAddressOf(host, 'data-0'))), request, giveUpMs)
   context.after(giveUpMs, { kind: 'give-up', request: state.request })
