@@ -47,10 +47,10 @@ export class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
   readonly args: LockerArguments
   readonly #context: LockerContext
   /** What to do when a timer fires or a reply arrives, by id. */
-  readonly #calls = new Map<number, (reply: ClaimReply) => void>()
+  readonly #calls = new Map<number, { readonly run: (reply: ClaimReply) => void; readonly dueMs: number }>()
   #id = 0
-  /** Whether the client was paused, and has had no turn since. */
-  isStalled = false
+  /** When the client's last pause ended. */
+  resumedMs = Number.NEGATIVE_INFINITY
 
   constructor(args: LockerArguments, context: LockerContext) {
     this.args = args
@@ -61,8 +61,9 @@ export class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
     now: () => this.#context.now() * this.args.rate,
     after: (ms: number, run: (reply: ClaimReply) => void) => {
       const id = ++this.#id
-      this.#calls.set(id, run)
-      this.#context.after(Math.max(0, ms) / this.args.rate, { kind: 'call', id })
+      const delayMs = Math.max(0, ms) / this.args.rate
+      this.#calls.set(id, { run, dueMs: this.#context.now() + delayMs })
+      this.#context.after(delayMs, { kind: 'call', id })
       return { cancel: () => void this.#calls.delete(id) }
     }
   }
@@ -79,9 +80,13 @@ export class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
     this.#context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), message, timeoutMs)
   }
 
+  /** Whether timers that were due during its last pause have yet to run. A busy client may need several turns for them. */
+  get isStalled(): boolean {
+    return [...this.#calls.values()].some(({ dueMs }) => dueMs <= this.resumedMs)
+  }
+
   call(id: number, reply: ClaimReply): void {
-    this.isStalled = false
-    const run = this.#calls.get(id)
+    const run = this.#calls.get(id)?.run
     this.#calls.delete(id)
     run?.(reply)
   }
@@ -207,10 +212,10 @@ export class LockCrew {
     const links = kind === 0 ? [] : hosts().map(host => (kind === 1 ? ([name, host] as const) : ([host, name] as const)))
     const client = this.#clients.get(name)
     if (kind === 0) simulation.host(name).pause()
-    if (kind === 0 && client !== undefined) client.isStalled = true
     for (const [from, to] of links) network.cut(from, to)
     simulation.at(Math.min(untilMs, clock.now() + troubleMsMax * dice.next() ** 2), () => {
       if (kind === 0) simulation.host(name).resume()
+      if (kind === 0 && client !== undefined) client.resumedMs = clock.now()
       for (const [from, to] of links) network.mend(from, to)
     })
   }
