@@ -30,7 +30,8 @@ export function expedite(sender: Sender | undefined, message: Expedite, context:
     )
     return context.send(replyTo, { kind: 'not-expedited', fault: why })
   }
-  const isRewritten = hasValue(decodeSiblings(record.siblings), context.wallMs())
+  // A new value that has already expired is not a delete either.
+  const isRewritten = hasValue(decodeSiblings(record.siblings), 0)
   if (isRewritten && record.siblings.length > rewrittenBytesMax) return context.send(replyTo, expedited)
   // A full disk refuses values, and must not fail the clear that frees it. If hosts are away, the others may be too few for the
   // majority that a confirmation needs, but they store the record all the same.

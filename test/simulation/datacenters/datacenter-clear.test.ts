@@ -53,6 +53,10 @@ function fill(rig: DatacentersRig, keys: readonly Key[]): void {
   rig.run(200)
 }
 
+function noise(bytes: number, seed: string): Buffer {
+  return createHash('shake256', { outputLength: bytes }).update(seed).digest()
+}
+
 /** More than one step of a clear finds, so that its scan continues later. */
 const manyKeys = 5_000
 const all = { level: 'all' } as const
@@ -198,12 +202,35 @@ t.test('clear: keys get large values again and again, and the link is full → i
   const rig = distant(6)
   rig.cluster.network.narrow(['h1'], ['h2'], 64_000)
   const keys = keysNamed(100)
-  const write = (): void =>
-    keys.forEach(key => rig.client.startPut('h1', key, createHash('shake256', { outputLength: 8_000 }).update(key).digest()))
+  const write = (): void => keys.forEach(key => rig.client.startPut('h1', key, noise(8_000, key)))
   write()
   const outcomes = startClear(rig)
   for (let turn = 0; turn < 40 && outcomes.length === 0; turn++, rig.run(100)) write()
   t.type(outcomes[0], 'number')
+})
+
+t.test('clear: new values keep coming and expire, and the disk of the other datacenter is full → it succeeds', async t => {
+  const rig = datacenters({ seed: 1, hosts: 1, threads: 1, diskHighWater: 0.9 })
+  rig.run(2_000)
+  const weather = { delayMinMs: 40, delayMaxMs: 40 }
+  rig.cluster.network.setLinkWeather('h1', 'h2', weather)
+  rig.cluster.network.setLinkWeather('h2', 'h1', weather)
+  rig.cluster.resize('h2', 1e9)
+  rig.run(3_000)
+  rig.cluster.machine('h2').disk.otherBytes = 0.98e9
+  rig.run(20_000)
+  let written = 0
+  const write = (): void => {
+    rig.client.startPut('h1', keyOfText('b', noise(8, `k${written}`).toString('hex')), noise(100, `v${written++}`), 1)
+    rig.run(10)
+  }
+  while (written < 1_500) write()
+  rig.run(50)
+  for (let clears = 0; clears < 4; clears++) {
+    const outcomes = startClear(rig)
+    for (let left = 6_000; left > 0 && outcomes.length === 0; left--) write()
+    t.type(outcomes[0], 'number')
+  }
 })
 
 t.test('the window of a clear: confirmations are quick, then queue, then fail → it grows to its limit, and halves', async t => {
