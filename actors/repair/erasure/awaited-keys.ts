@@ -31,10 +31,17 @@ export function awaitedKeysIn(
     const record = recordToDeliver(context.resources.store, partition, key, owed)
     // Expiry is ignored here, so that an expired value is not mistaken for a delete.
     if (record !== undefined) return owed.sinceMs <= deletedMs || !hasValue(decodeSiblingsOrEmpty(record), 0)
-    // A vnode that reads a damaged record has it repaired.
-    const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
-    context.send(vnode, { kind: 'inspect', key, replyTo: context.replyRef<VnodeReply>(0) })
+    requestRepair({ partition, key }, context)
     return true
   })
   return awaited.map(({ partition, key }) => ({ partition, key }))
+}
+
+/** A vnode that reads a damaged record has it repaired. */
+export function requestRepair(
+  { partition, key }: RangePage['corrupt'][number],
+  context: Pick<Context<VnodeReply, StoreResources>, 'thread' | 'send' | 'replyRef'>
+): void {
+  const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
+  context.send(vnode, { kind: 'inspect', key, replyTo: context.replyRef<VnodeReply>(0) })
 }

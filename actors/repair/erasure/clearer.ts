@@ -36,7 +36,7 @@ import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { isDeclined } from '../../vnode/writes/declined-values.ts'
-import { awaitedKeysIn, notesMax } from './awaited-keys.ts'
+import { awaitedKeysIn, notesMax, requestRepair } from './awaited-keys.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
 import { ExpediteWindow } from './expedite-window.ts'
 import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
@@ -124,6 +124,10 @@ const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is
 const noRoom = fault(
   'storage_full',
   'its disk is nearly full, and its table cannot keep up with the writes: free some space there'
+)
+const damaged = fault(
+  'corrupt_record',
+  'it has a damaged record, and a host that is unavailable may have the only intact copy: try again when all hosts are up'
 )
 const unanswered = fault('timeout', 'an owner did not answer in time')
 
@@ -452,8 +456,13 @@ function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
 /** Takes a page of the last range. The keys of a partition stay together, so that they are deleted in lists. */
 function takePage(job: Job, page: RangePage, context: ClearerContext): void {
   const { pairs, next } = page
-  const { partitions, range, dc } = job.ranges.pop()!
   job.scan = undefined
+  if (mayHideValue(job, page)) {
+    for (const record of page.corrupt) requestRepair(record, context)
+    job.fault ??= damaged
+    return
+  }
+  const { partitions, range, dc } = job.ranges.pop()!
   if (dc === undefined)
     for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
       note(job, partition, key, siblings, context)
@@ -461,6 +470,12 @@ function takePage(job: Job, page: RangePage, context: ClearerContext): void {
   // A clear needs no order, so a long range continues partition by partition, with fewer seeks and longer lists.
   if (next !== undefined)
     for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next), dc })
+}
+
+/** A damaged record may have held a write that otherwise only an absent host has. The last pass must not skip it. */
+function mayHideValue({ order, view, ranges }: Job, { corrupt }: RangePage): boolean {
+  const isLastScan = order.pass === 'rest' && ranges.at(-1)!.dc === undefined
+  return isLastScan && corrupt.length > 0 && view.hosts.some(host => !takesPart(host, order))
 }
 
 function note(job: Job, partition: number, key: Key, record: Uint8Array, context: ClearerContext): void {

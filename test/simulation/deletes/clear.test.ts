@@ -305,3 +305,23 @@ t.test('I34: a clear leaves a bypassed host out, and an increment still arrives 
   t.equal(replies[0]?.kind, 'written')
   t.notMatch(shown(client, key), /\d{4}/)
 })
+
+t.test('I34: one copy of a write is damaged, and the host with the other is down → the clear fails until it is back', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 3, threads: 1, partitions, isRepairing: true })
+  const [key, other] = keysOf('b', 2) as [Key, Key]
+  cluster.kill('h2', false)
+  wait(cluster, 15_000)
+  for (const each of [key, other]) fits(t, client.put('h1', each, 'old'), { kind: 'written' })
+  wait(cluster, 500)
+  cluster.kill('h3', false)
+  cluster.machine('h1').disk.corrupt(partitionOf(positionOf(key), partitions), key)
+  cluster.start('h2')
+  wait(cluster, 15_000)
+  t.match(String(clear(cluster, 'b')), 'it has a damaged record')
+  t.same(client.values('h2', other), [])
+  cluster.start('h3')
+  wait(cluster, 15_000)
+  t.equal(clear(cluster, 'b'), 1)
+  wait(cluster, 60_000)
+  t.same([shown(client, key), cluster.crashes], ['', []])
+})
