@@ -96,9 +96,11 @@ export const reasonRows = {
         ? `datacenter ${dc} is being removed, and does not accept writes`
         : `datacenter ${dc} has been removed, but no other datacenter has taken over its consistent buckets yet`,
     cause: 'its removal is not complete',
-    remedy: ({ dc = 'NAME' }) => [
+    remedy: ({ dc = 'NAME', phase }) => [
       way(
-        'keep its hosts running until it has handed over its data, then complete the removal',
+        phase === 'removed'
+          ? 'keep its hosts shut down. Start or remove any other hosts that are down, then complete the removal'
+          : 'keep its hosts running until it has handed over its data, then complete the removal',
         `carillon remove --datacenter ${dc}`
       )
     ]

@@ -307,3 +307,19 @@ t.test('each command in the source of a finding, an alert or a card → a test a
     }
   }
 })
+
+t.test('all hosts of a datacenter are lost → it is removed as advised', async t => {
+  const rig = new JobRig(6, { hosts: 2, datacenters: 2 })
+  for (const host of ['h3', 'h4']) lose(rig, host)
+  const advice = await advisedAt(rig, 'host_away')
+  t.same(advice, ['remove --datacenter dc2'])
+  await follow(t, rig, ...advice)
+  t.same(await advisedAt(rig, 'host_away'), [])
+})
+
+t.test('a datacenter is removed, but its buckets are not taken over yet → the advice is to keep its hosts shut down', async t => {
+  const about = await new JobRig(7, { hosts: 1 }).admin('h1', 'cluster', {})
+  const findings = reasonFindings(reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'removed' }), about)
+  t.match(JSON.stringify(findings), 'keep its hosts shut down')
+  t.same(advised(findings, 'datacenter_leaving'), ['remove --datacenter dc2'])
+})
