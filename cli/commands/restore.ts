@@ -269,7 +269,9 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   if (flags.mirror === true) lines.push(`${counted(rest.removed, 'key')} ${would}deleted`)
   const deleted = rest.deleted + rest.obsolete
   if (deleted > 0)
-    lines.push(`${deleted} not restored, because they were deleted after the backup: --as-new writes such keys as new values`)
+    lines.push(
+      `${counted(deleted, 'record')} not restored, because ${deleted === 1 ? 'its key was' : 'their keys were'} deleted after the backup: --as-new writes such keys as new values`
+    )
   if (rest.doubtful > 0)
     lines.push(`${rest.doubtful} not restored, although the cluster may have lost them or may hold older values`)
   if (rest.kept > 0) lines.push(`${rest.kept} left with values that differ from the backup: --mirror overwrites such keys`)

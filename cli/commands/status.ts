@@ -156,10 +156,11 @@ function headlines(
       : painted(output, isWell ? 'green' : 'yellow', isWell ? 'healthy' : concern)
   const copies = ring.owners[0]?.length ?? 0
   const place = datacenters.length > 1 ? `, in ${datacenters.length} datacenters` : ''
+  const scope = datacenters.length > 1 ? ' in this datacenter' : ''
   return [
     `${painted(output, 'bold', cluster)}: ${health}`,
     `hosts       ${hostCountText(hosts, 'label')}${place}`,
-    `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
+    `copies      ${copies} of each key${scope}, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
   ]
 }
 

@@ -42,9 +42,11 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, cluster: Clu
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
   const away = awayNames(hosts).filter(name => owners.has(name))
   const adding = (missing: number): Way => addingWay(cluster, [...owners].sort().at(-1), missing)
+  const dc = cluster.datacenters.length > 1 ? hosts.find(({ name }) => owners.has(name))?.dc : undefined
+  const local = { hosts: owners.size, up, away, scope: dc === undefined ? '' : ` in ${dc}` }
   return [
-    ...needsFindings(undefined, defaults, owners.size, up, away, defaults.n, adding),
-    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, away, defaults.n, adding)),
+    ...needsFindings(undefined, defaults, local, defaults.n, adding),
+    ...buckets.flatMap(each => needsFindings(each.bucket, each, local, defaults.n, adding)),
     ...buckets.flatMap(each => strandedFindings(each, ring, away)),
     ...buckets.flatMap(each => resizeFindings(each, awayNames(hosts)))
   ]
@@ -72,13 +74,19 @@ function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]
   return found('bucket_resizing', { what, away: away.filter(name => awaited.includes(name)) }, { awaited })
 }
 
+/** The owners in this datacenter. `scope` names it, if there are several. */
+interface LocalHosts {
+  readonly hosts: number
+  readonly up: number
+  readonly away: readonly string[]
+  readonly scope: string
+}
+
 /** @param bucket undefined for the cluster's defaults */
 function needsFindings(
   bucket: string | undefined,
   { n, r, w }: BucketNeeds,
-  hosts: number,
-  up: number,
-  away: readonly string[],
+  { hosts, up, away, scope }: LocalHosts,
   clusterN: number,
   adding: (missing: number) => Way
 ): Finding[] {
@@ -92,7 +100,7 @@ function needsFindings(
   ] as const) {
     const count = needed(own)
     if (count <= up) continue
-    const what = `${subject}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`
+    const what = `${subject}: ${requests} need ${count} replicas, but only ${counted(up, 'host')}${scope} ${up === 1 ? 'is' : 'are'} up`
     const lowering = bucket !== undefined && up >= quorumOf(copies) ? `${bucket} ${letter}=0` : undefined
     findings.push(...found('bucket_unmet', { what, away }, { lowering }))
   }
@@ -101,7 +109,7 @@ function needsFindings(
   const lowered = Object.entries({ n, r, w })
     .flatMap(([name, value]) => (value > hosts ? `${name}=${hosts}` : []))
     .join(' ')
-  const what = `${subject}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`
+  const what = `${subject}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}${scope}, so each key has ${counted(hosts, 'replica')}${scope && ' there'}`
   const lowering = n <= clusterN ? undefined : `${bucket} ${lowered}`
   return [...findings, ...found('bucket_replicas', what, { adding: adding(n - hosts), lowering })]
 }

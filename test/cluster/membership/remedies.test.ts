@@ -323,3 +323,9 @@ t.test('a datacenter is removed, but its buckets are not taken over yet → the 
   t.match(JSON.stringify(findings), 'keep its hosts shut down')
   t.same(advised(findings, 'datacenter_leaving'), ['remove --datacenter dc2'])
 })
+
+t.test('two datacenters have too few hosts → the finding and the status say which one they describe', async t => {
+  const rig = new JobRig(8, { hosts: 2, datacenters: 2 })
+  t.match(JSON.stringify(await rig.admin('h1', 'findings', {})), 'only 2 hosts in dc1, so each key has 2 replicas there')
+  t.match((await rig.carillon('status')).out, '2 of each key in this datacenter')
+})

@@ -224,7 +224,7 @@ t.test('clear: new values keep coming and expire, and the disk of the other data
     rig.client.startPut('h1', keyOfText('b', noise(8, `k${written}`).toString('hex')), noise(100, `v${written++}`), 1)
     rig.run(10)
   }
-  while (written < 1_500) write()
+  for (let left = 1_500; left > 0; left--) write()
   rig.run(50)
   for (let clears = 0; clears < 4; clears++) {
     const outcomes = startClear(rig)
