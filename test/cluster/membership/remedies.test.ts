@@ -39,11 +39,15 @@ function advised(findings: readonly Pick<Finding, 'code' | 'ways'>[], code: stri
 }
 
 async function advisedAt(rig: JobRig, code: string, changes: Partial<HostShown> = {}): Promise<string[]> {
+  return advised(await findingsAt(rig, changes), code)
+}
+
+async function findingsAt(rig: JobRig, changes: Partial<HostShown> = {}): Promise<readonly Finding[]> {
   const about = await rig.admin('h1', 'cluster', {})
   const [ring, checkup] = [await rig.admin('h1', 'ring', {}), await rig.admin('h1', 'checkup', {})]
   // Without addresses, simulated hosts would pass for an embedded store.
   const hosts = about.hosts.map(host => ({ ...host, nats: host.name, ...changes }))
-  return advised(clusterFindings({ about: { ...about, hosts }, ring, checkup, reach: undefined }, [], rig.clock.wallMs()), code)
+  return clusterFindings({ about: { ...about, hosts }, ring, checkup, reach: undefined }, [], rig.clock.wallMs())
 }
 
 /** Runs each command, and expects it to succeed. */
@@ -266,6 +270,28 @@ t.test('the removal of a datacenter has stopped half-way → it is completed', a
   t.same(await advisedAt(rig, 'datacenter_leaving'), [])
 })
 
+t.test('all hosts of a datacenter are lost → it is removed as advised', async t => {
+  const rig = new JobRig(6, { hosts: 2, datacenters: 2 })
+  for (const host of ['h3', 'h4']) lose(rig, host)
+  const advice = await advisedAt(rig, 'host_away')
+  t.same(advice, ['remove --datacenter dc2'])
+  await follow(t, rig, ...advice)
+  t.same(await advisedAt(rig, 'host_away'), [])
+})
+
+t.test('a datacenter is removed, but its buckets are not taken over yet → the advice is to keep its hosts shut down', async t => {
+  const about = await new JobRig(7, { hosts: 1 }).admin('h1', 'cluster', {})
+  const findings = reasonFindings(reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'removed' }), about)
+  t.match(JSON.stringify(findings), 'keep its hosts shut down')
+  t.same(advised(findings, 'datacenter_leaving'), ['remove --datacenter dc2'])
+})
+
+t.test('two datacenters have too few hosts → the finding and the status say which one they describe', async t => {
+  const rig = new JobRig(8, { hosts: 2, datacenters: 2 })
+  t.match(JSON.stringify(await findingsAt(rig)), 'only 2 hosts in dc1, so each key has 2 replicas there')
+  t.match((await rig.carillon('status')).out, '2 of each key in this datacenter')
+})
+
 t.test('commands that need no fault → a real host accepts them', async t => {
   const { servers } = await startCluster(t, { hosts: 1 })
   const cluster = await connectCluster({ servers, token: '', cluster: 'carillon', connectTimeoutMs: 20_000 })
@@ -306,26 +332,4 @@ t.test('each command in the source of a finding, an alert or a card → a test a
       )
     }
   }
-})
-
-t.test('all hosts of a datacenter are lost → it is removed as advised', async t => {
-  const rig = new JobRig(6, { hosts: 2, datacenters: 2 })
-  for (const host of ['h3', 'h4']) lose(rig, host)
-  const advice = await advisedAt(rig, 'host_away')
-  t.same(advice, ['remove --datacenter dc2'])
-  await follow(t, rig, ...advice)
-  t.same(await advisedAt(rig, 'host_away'), [])
-})
-
-t.test('a datacenter is removed, but its buckets are not taken over yet → the advice is to keep its hosts shut down', async t => {
-  const about = await new JobRig(7, { hosts: 1 }).admin('h1', 'cluster', {})
-  const findings = reasonFindings(reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'removed' }), about)
-  t.match(JSON.stringify(findings), 'keep its hosts shut down')
-  t.same(advised(findings, 'datacenter_leaving'), ['remove --datacenter dc2'])
-})
-
-t.test('two datacenters have too few hosts → the finding and the status say which one they describe', async t => {
-  const rig = new JobRig(8, { hosts: 2, datacenters: 2 })
-  t.match(JSON.stringify(await rig.admin('h1', 'findings', {})), 'only 2 hosts in dc1, so each key has 2 replicas there')
-  t.match((await rig.carillon('status')).out, '2 of each key in this datacenter')
 })
