@@ -35,6 +35,9 @@ const countersPerSave = reservedCounters / 32
 /** Maximum number of recently retired ids. At the limit, the current id is kept until the oldest expires. */
 const retiredMax = 64
 
+/** An id with gaps is replaced after it has minted nothing for this long, even if no write has succeeded since. */
+export const idleRenewalMs = 30_000
+
 const nothingFails: DotClockOptions = { failures: () => 0, now: () => 0, renew: () => {} }
 
 /** Counts in memory, and never waits for the disk. */
@@ -48,6 +51,8 @@ export class CountingDotClock implements DotClock {
   /** Why the current epoch was abandoned, if it was. A loss outranks a move. */
   #abandoned: GapCause | undefined
   #isRenewing = false
+  /** When `renewIfIdle` first saw an id with gaps at this counter. */
+  #idle: (Epoch & { readonly sinceMs: number }) | undefined
   #resumable: Epoch | undefined
   readonly #firstCounter: number
   readonly #retired: RetiredId[] = []
@@ -109,6 +114,14 @@ export class CountingDotClock implements DotClock {
 
   recovered(): void {
     if (!this.hasNoGaps) this.#renew()
+  }
+
+  renewIfIdle(): void {
+    if (this.hasNoGaps) return
+    const nowMs = this.#options.now()
+    if (this.#idle?.vnode !== this.#vnode || this.#idle.counter !== this.#counter)
+      this.#idle = { vnode: this.#vnode, counter: this.#counter, sinceMs: nowMs }
+    else if (nowMs - this.#idle.sinceMs >= idleRenewalMs) this.#renew()
   }
 
   #renew(): void {

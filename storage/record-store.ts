@@ -187,6 +187,8 @@ export interface DotClock {
   abandon(cause: GapCause): void
   /** Writes work again. Requests a new id if the current one is not whole, and costs nothing otherwise. */
   recovered(): void
+  /** Call regularly. An id with gaps holds up purges, and a thread that gets no writes never calls `recovered`. */
+  renewIfIdle(): void
   /** Whether the thread uses only ids that had minted nothing before it started. */
   readonly isFresh: boolean
   /**

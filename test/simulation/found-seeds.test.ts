@@ -46,6 +46,8 @@ const commands = {
     '--seed 669007079 --hosts 9 --minutes 0.25 --data-threads 3 --placement teams --clients 6',
   'I33: a busy client is paused until its lock has expired → it has lost the lock once its timers have run':
     '--seed 984674091 --hosts 9 --minutes 0.25 --data-threads 1 --placement teams --clients 6',
+  'I32: a thread loses two writes as a fallback, and never writes again → their tombstones are purged':
+    '--seed 857622950 --hosts 8 --minutes 0.25 --data-threads 6 --placement teams --clients 6',
   'I9: slow scans, and many changes of the ring → abandoned windows do not slow down the repair':
     '--slow-scans --hosts 3 --minutes 0.25 --pause 400 --seed 744853598 --data-threads 5',
   'I16: slow scans, and links that lose messages → the cluster forms before it gets the filler':

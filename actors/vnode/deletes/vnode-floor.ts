@@ -311,6 +311,7 @@ export class VnodeFloors {
     const has = (buckets: BucketChoice): boolean => firstChosen(store, this.#partition, systemKeysEnd, buckets) !== undefined
     const records = has(allBuckets)
     const hasStrays = strays !== undefined && has(strays)
+    dots.renewIfIdle()
     const ids: number[] = []
     // If an id has lost a write, its other writes may still be in transit.
     const counter = dots.hasNoGaps ? dots.counter : 0
