@@ -472,10 +472,13 @@ function takePage(job: Job, page: RangePage, context: ClearerContext): void {
     for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next), dc })
 }
 
-/** A damaged record may have held a write that otherwise only an absent host has. The last pass must not skip it. */
+/**
+ * A damaged record or hint may have held a write that otherwise only an absent host has, so it must not be skipped. The records
+ * that the first pass skips are read again by the last. Spares hold no writes.
+ */
 function mayHideValue({ order, view, ranges }: Job, { corrupt }: RangePage): boolean {
-  const isLastScan = order.pass === 'rest' && ranges.at(-1)!.dc === undefined
-  return isLastScan && corrupt.length > 0 && view.hosts.some(host => !takesPart(host, order))
+  const isLastScan = order.pass !== 'first' && ranges.at(-1)!.dc === undefined
+  return isLastScan && corrupt.length > 0 && view.hosts.some(host => host.isWaiting !== true && !takesPart(host, order))
 }
 
 function note(job: Job, partition: number, key: Key, record: Uint8Array, context: ClearerContext): void {

@@ -325,3 +325,28 @@ t.test('I34: one copy of a write is damaged, and the host with the other is down
   wait(cluster, 60_000)
   t.same([shown(client, key), cluster.crashes], ['', []])
 })
+
+t.test('I34: a write is only on a host that is down, and in a damaged hint → the clear fails until the host is back', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 4, threads: 1, partitions, isRepairing: true })
+  const key = keysOf('b', 1)[0]!
+  const partition = partitionOf(positionOf(key), partitions)
+  fits(t, client.put('h1', key, 'older'), { kind: 'written' })
+  wait(cluster, 500)
+  const holds = ({ disk }: SimulatedCluster['machines'][number]): boolean => disk.sortedKeys(partition).includes(key)
+  const [owner, ...others] = cluster.machines.filter(holds).map(({ name }) => name) as [string, string, string]
+  const { disk } = cluster.machines.find(machine => !holds(machine))!
+  for (const host of others) cluster.kill(host, false)
+  wait(cluster, 15_000)
+  fits(t, client.put(owner, key, 'old'), { kind: 'written' })
+  wait(cluster, 500)
+  cluster.kill(owner, false)
+  for (const hint of disk.sortedKeys(partition).filter(each => each.endsWith(key))) disk.corrupt(partition, hint)
+  for (const host of others) cluster.start(host)
+  wait(cluster, 15_000)
+  t.match(String(clear(cluster, 'b', others[0])), 'it has a damaged record')
+  cluster.start(owner)
+  wait(cluster, 15_000)
+  t.type(clear(cluster, 'b'), 'number')
+  wait(cluster, 60_000)
+  t.same([shown(client, key), cluster.crashes], ['', []])
+})
