@@ -2,7 +2,15 @@ import { durationText, listed } from '../../api/wording.ts'
 import { type Advice, adviceOf, type Way, way } from '../../model/remedy.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
-import { absentNames, awayNames, hasStopped, hostCountText, isPresent, successionOf } from '../../ops/cluster/host-states.ts'
+import {
+  absentNames,
+  awayNames,
+  hasStopped,
+  hostCountText,
+  isDatacenterDown,
+  isPresent,
+  successionOf
+} from '../../ops/cluster/host-states.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import type { Severity } from '../../ops/findings/health-row.ts'
 import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
@@ -216,7 +224,7 @@ function replacingLink(cluster: ClusterShown, name: string | null): { link?: Lin
   const host = cluster.hosts.find(each => each.name === name)
   const isHealed = cluster.healing?.host === name && cluster.healing.state === 'under way'
   if (host?.state !== 'down' || host.successor !== undefined || isHealed) return {}
-  if (successionOf(cluster, host.name) !== undefined) return {}
+  if (successionOf(cluster, host.name) !== undefined || isDatacenterDown(cluster, host.dc)) return {}
   const text = mayRemove(cluster, host) ? 'Replace or remove it' : 'Replace it'
   return { link: [`#/moves?change=replace&host=${encodeURIComponent(host.name)}`, text] }
 }
@@ -302,7 +310,7 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   return {
     ...about,
     ...nextOf(adviceOf([...(stopped.length > 0 ? [] : [search]), ...outageWays(cluster, hosts)])),
-    link: ['#/moves', 'If they will never return']
+    ...(hosts.some(({ dc }) => !isDatacenterDown(cluster, dc)) && { link: ['#/moves', 'If they will never return'] })
   }
 }
 

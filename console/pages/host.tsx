@@ -1,7 +1,7 @@
 import { Fragment } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
-import { successionOf } from '../../ops/cluster/host-states.ts'
+import { isDatacenterDown, successionOf } from '../../ops/cluster/host-states.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { IsEmbedded } from '../embedded.ts'
@@ -63,7 +63,9 @@ function Host({ host, cluster, route }: { readonly host: HostShown; readonly clu
         <h1>
           <span class="host">{oneLine(name, 64)}</span> <HostState host={host} cluster={cluster} />
         </h1>
-        {isOperator && <Actions host={host} hasSuccessor={successionOf(cluster, name) !== undefined} />}
+        {isOperator && (
+          <Actions host={host} isReplaceable={successionOf(cluster, name) === undefined && !isDatacenterDown(cluster, host.dc)} />
+        )}
       </div>
       <Concerns concerns={concerns} />
       <Failure text={failure && `Can’t read its figures: ${failure}.`} />
@@ -94,12 +96,12 @@ function Host({ host, cluster, route }: { readonly host: HostShown; readonly clu
 }
 
 /** Changes of the ring lead to a plan, which shows their effect before anything moves. */
-function Actions({ host: { name: host, state }, hasSuccessor }: { readonly host: HostShown; readonly hasSuccessor: boolean }) {
+function Actions({ host: { name: host, state }, isReplaceable }: { readonly host: HostShown; readonly isReplaceable: boolean }) {
   const isInCluster = !useContext(IsEmbedded)
   const plan = (change: string): string => hashOf('moves', { change, host })
   const links =
     state === 'down'
-      ? { ...(!hasSuccessor && { 'Replace it': plan('replace') }) }
+      ? { ...(isReplaceable && { 'Replace it': plan('replace') }) }
       : {
           'Its actors': hashOf('actors', { host }),
           ...(isInCluster && { 'Its clients': hashOf('load', { host }) }),

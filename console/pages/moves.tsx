@@ -1,7 +1,7 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { costOfRemoval, mayRemove, onlyCopiesText, zoneCostOf } from '../../ops/cluster/host-remedies.ts'
-import { successionOf } from '../../ops/cluster/host-states.ts'
+import { isDatacenterDown, successionOf } from '../../ops/cluster/host-states.ts'
 import type { HealingShown, PlanShown } from '../../ops/plans/plan.ts'
 import { healingWords, moveNotes, moveWaits } from '../model/plan-words.ts'
 import { mayOperate } from '../model/rights.ts'
@@ -96,8 +96,12 @@ function Healing({ healing }: { readonly healing: HealingShown }) {
 function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
   const healed = cluster.healing?.state === 'under way' ? cluster.healing.host : undefined
   const down = cluster.hosts.filter(
-    ({ name, state, successor }) =>
-      state === 'down' && successor === undefined && name !== healed && successionOf(cluster, name) === undefined
+    ({ name, state, successor, dc }) =>
+      state === 'down' &&
+      !isDatacenterDown(cluster, dc) &&
+      successor === undefined &&
+      name !== healed &&
+      successionOf(cluster, name) === undefined
   )
   if (down.length === 0) return null
   const needed = down.filter(host => !mayRemove(cluster, host)).map(({ name }) => oneLine(name, 64))

@@ -10,6 +10,13 @@ export function awayNames(hosts: readonly HostOutline[]): string[] {
   return hosts.filter(isAway).map(({ name }) => name)
 }
 
+/** Whether all members of one of several datacenters are down. Only a running member could replace or remove one of them. */
+export function isDatacenterDown({ hosts }: ClusterOutline, dc: string): boolean {
+  const members = hosts.filter(host => isPresent(host) && !host.waiting)
+  const own = members.filter(host => host.dc === dc)
+  return own.length > 0 && own.length < members.length && own.every(({ state }) => state === 'down')
+}
+
 /** The hosts that keep all others from erasing, until they return or an operator acts. */
 export function absentNames(hosts: readonly HostOutline[]): string[] {
   return hosts.flatMap(({ name, state, waiting, successor }) => (state === 'down' && !waiting && !successor ? name : []))

@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { type Remedy, type Way, way, waysIn } from '../../model/remedy.ts'
 import { wireOfSuccessors } from '../../model/wire-version.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline, onlyCopiesText, zoneCostOf } from '../cluster/host-remedies.ts'
-import { absentNames, hasStopped, isHeld, isPresent, isSpare, successionOf } from '../cluster/host-states.ts'
+import { absentNames, hasStopped, isDatacenterDown, isHeld, isSpare, successionOf } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { HealingShown } from '../plans/plan.ts'
 
@@ -30,7 +30,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
   const succession = successionOf(cluster, host.name)
   if (succession !== undefined) return `start it again, or let its successor take over: ${succession.detail}`
-  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(host.dc)]
+  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(cluster, host.dc)]
   const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called)]
   return [
     way(start),
@@ -46,15 +46,9 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
   ]
 }
 
-/** Only the hosts of a datacenter can replace or remove one of them, so at least one has to be running. */
-function isDatacenterDown({ hosts }: ClusterOutline, dc: string): boolean {
-  const present = hosts.filter(isPresent)
-  return present.some(host => host.dc !== dc) && present.every(host => host.dc !== dc || host.state === 'down')
-}
-
-function datacenterRemovalWay(dc: string): Way {
+function datacenterRemovalWay(cluster: ClusterOutline, dc: string): Way {
   return way(
-    `only if no host of datacenter ${dc} will ever return, make sure that they all stay shut down, and remove the datacenter. Any writes that it had not delivered are lost`,
+    `only if no host of datacenter ${dc} will ever return, make sure that all of them are shut down, including any spares, and remove the datacenter${planCaveat(cluster)}. Any writes that it had not delivered are lost`,
     `carillon remove --datacenter ${dc}`
   )
 }

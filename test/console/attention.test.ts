@@ -68,6 +68,18 @@ t.test('a host is down → its removal is advised only if enough hosts remain', 
   fits(t, concernOf('up', 'up', 'up'), { next: /remove host-1 --wait/, link: [/replace/, 'Replace or remove it'] })
 })
 
+t.test('a whole datacenter is down → its removal is advised, and no link offers to replace its hosts', async t => {
+  for (const lost of [1, 2]) {
+    const names = ['host-2', 'host-3'].slice(0, lost)
+    const cluster = clusterOf(
+      ['up', ...names.map(() => 'down')],
+      names.map(host => ({ code: 'host_away', host, detail: `${host} is down` }))
+    )
+    const hosts = cluster.hosts.map(host => ({ ...host, dc: host.state === 'up' ? 'dc1' : 'dc2' }))
+    fits(t, healthOf({ ...cluster, hosts }, []).concerns, [{ next: /remove --datacenter dc2/, link: undefined }])
+  }
+})
+
 t.test('a spare waits → the cluster is well, and the list offers its join', async t => {
   const cluster = clusterOf(['up', 'joining'], [])
   const hosts = cluster.hosts.with(1, { ...cluster.hosts[1]!, waiting: true })

@@ -279,6 +279,18 @@ t.test('all hosts of a datacenter are lost → it is removed as advised', async 
   t.same(await advisedAt(rig, 'host_away'), [])
 })
 
+t.test('only a spare of a datacenter still runs → the advice is to remove the datacenter, not its hosts', async t => {
+  const rig = new JobRig(3, { hosts: 2, datacenters: 2 })
+  const { name: spare } = rig.cluster.add({ asksFirst: true, dc: 'dc2' })
+  rig.cluster.start(spare)
+  rig.wait(20_000)
+  for (const host of ['h3', 'h4']) lose(rig, host)
+  const advice = await advisedAt(rig, 'host_away')
+  t.same(advice, ['remove --datacenter dc2'])
+  lose(rig, spare)
+  await follow(t, rig, ...advice)
+})
+
 t.test('a datacenter is removed, but its buckets are not taken over yet → the advice is to keep its hosts shut down', async t => {
   const about = await new JobRig(7, { hosts: 1 }).admin('h1', 'cluster', {})
   const findings = reasonFindings(reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'removed' }), about)
