@@ -48,7 +48,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
 
 function datacenterRemovalWay(cluster: ClusterOutline, dc: string): Way {
   return way(
-    `only if no host of datacenter ${dc} will ever return, make sure that all of them are shut down, including any spares, and remove the datacenter${planCaveat(cluster)}. Any writes that it had not delivered are lost`,
+    `only if no host of datacenter ${dc} will ever return, make sure that all of them are shut down, including any spares, and remove the datacenter${planCaveat(cluster)}. Any writes that it had not delivered are lost, and locks may be granted again (see docs/datacenters.md#if-the-datacenter-is-lost)`,
     `carillon remove --datacenter ${dc}`
   )
 }
