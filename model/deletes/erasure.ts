@@ -53,9 +53,11 @@ export function isOnlyErasure(before: Siblings, after: Siblings, nowMs: number):
   const expired = expiredVersions(before, nowMs)
   // A touch keeps the dot, and may bring back a value that had expired here.
   const isKept = (version: Sibling): boolean => versionAt(before, version)?.expiresMs === version.expiresMs
+  // A tombstone with another expiry has replaced a version that this replica never had, but that a reader may have seen.
+  const erasesKnown = (version: Sibling): boolean => isErased(version) && version.expiresMs === lastExpiryOf(before, nowMs)
   return (
     expired.length > 0 &&
-    after.versions.every(version => isErased(version) || isIntent(version) || isKept(version)) &&
+    after.versions.every(version => erasesKnown(version) || isIntent(version) || isKept(version)) &&
     withoutVersions(before, expired).versions.every(version => version.tombstone || hasVersion(after, version))
   )
 }

@@ -85,6 +85,10 @@ t.test('I32: the owner that erases has missed a touch → it finds the renewal a
   t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])
 })
 
+t.test('I40: a touch reaches only one owner, whose disk then goes back → the consumer still gets the expiry', async t => {
+  t.strictSame(runDenseSeed({ seed: 849_122_333, kind: 'plain-counts' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
