@@ -80,6 +80,14 @@ const bundling = {
   logLevel: 'error'
 }
 
+/**
+ * Every thread keeps the source of its bundles, and a single character such as ≤ makes V8 use two bytes for each character of that
+ * file. esbuild escapes such characters everywhere except in comments.
+ */
+function asAscii(source) {
+  return source.replaceAll(/[\u0080-\uffff]/g, char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
 /** @param out folder with the compiler's output; the bundles are written to `deploy/bundles/` in it */
 export async function bundleThreads(out) {
   const outdir = join(out, 'deploy', 'bundles')
@@ -99,7 +107,7 @@ export async function bundleThreads(out) {
     write: false
   })
   mkdirSync(outdir)
-  for (const { path, text } of outputFiles) writeFileSync(path, path.endsWith('.js') ? inFunctionScope(text) : text)
+  for (const { path, text } of outputFiles) writeFileSync(path, path.endsWith('.js') ? asAscii(inFunctionScope(text)) : text)
   for (const name of programs)
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
   // `carillon/testing` loads this on the program's own thread, where only `require` works with every loader.

@@ -1,3 +1,4 @@
+import { isAscii } from 'node:buffer'
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from 'nats'
@@ -17,6 +18,15 @@ function placeOf(text: string): { readonly url: string; readonly line: number; r
   }
   throw new Error(`no bundle has ${text}`)
 }
+
+t.test('the bundles of the threads → only ASCII, so that V8 keeps one byte for each character', async t => {
+  const names = readdirSync(bundles).filter(name => name.endsWith('.js'))
+  t.not(names.length, 0)
+  t.same(
+    names.filter(name => !isAscii(readFileSync(new URL(name, bundles)))),
+    []
+  )
+})
 
 t.test('a place in a bundle → the line of the module that it comes from', async t => {
   const { url, line, column } = placeOf('function profileThread(')
