@@ -112,6 +112,8 @@ export class ExpiryWatch {
       if (isUnscanned && !hasClockGoneBack) continue
       if (hasClockGoneBack || (toMs > list.expiredToMs && this.#noted.delete(bucket))) list.markDirty()
       if (hasClockGoneBack || toMs > list.expiredToMs) list.expiredToMs = toMs
+      // Values that were noted too early are no longer tracked, and a feed may have found them still alive.
+      if (hasClockGoneBack) changes.rescanExpiries(list, toMs)
     }
   }
 

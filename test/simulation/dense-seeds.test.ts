@@ -89,6 +89,10 @@ t.test('I40: a touch reaches only one owner, whose disk then goes back → the c
   t.strictSame(runDenseSeed({ seed: 849_122_333, kind: 'plain-counts' }).violations, [])
 })
 
+t.test('I40: a clock jumps past an expiry, and is set back before the feed reads the key → the expiry arrives', async t => {
+  t.strictSame(runDenseSeed({ seed: 778_837_412, kind: 'last-write-wins' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
