@@ -93,6 +93,10 @@ t.test('I40: a clock jumps past an expiry, and is set back before the feed reads
   t.strictSame(runDenseSeed({ seed: 778_837_412, kind: 'last-write-wins' }).violations, [])
 })
 
+t.test('I61: the only owner cannot store two counts, and a fallback keeps both → no acknowledged count is lost', async t => {
+  t.strictSame(runDenseSeed({ seed: 836_282_297, kind: 'plain-counts' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

@@ -43,7 +43,8 @@ import {
   type Minted,
   type RoutedWrite,
   type WriteBasis,
-  writeOf
+  writeOf,
+  writeStrengthOf
 } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { fallbackAtOf } from '../reply-times.ts'
@@ -312,9 +313,17 @@ export class PutOperation implements RequestInFlight {
   }
 
   #verdict(): Verdict {
-    const here = this.slots.verdict
+    const here = this.slots.verdict === 'met' ? this.#countVerdict() : this.slots.verdict
     const others = this.#others?.verdict ?? 'met'
     return here === 'unmet' || others === 'met' ? here : others
+  }
+
+  /** The next count adds to this host's record and to what it reads. One of the two has to include this count, or it is lost. */
+  #countVerdict(): Verdict {
+    const { slots } = this
+    if (this.#basis.counting === undefined || slots.is(slots.ownSlot, 'answered')) return 'met'
+    if (writeStrengthOf(this.#routed, slots.isStrict) === 'strong') return 'met'
+    return slots.isWaiting ? 'waiting' : 'unmet'
   }
 
   get #version(): Minted {

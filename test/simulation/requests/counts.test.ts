@@ -82,3 +82,17 @@ t.test('counts: a restore of numbers that a delete hides → they are reported a
     t.same(site.read(['b/k']), ['4'])
   }
 })
+
+t.test('counts: the disk of the first owner fails → a strong increment succeeds, and a weak one is not acknowledged', async t => {
+  const outcomesWith = (options: PutRequest['options']): string[] =>
+    hosts.map(host => {
+      const { cluster, client } = new Site(8)
+      cluster.machine(host).disk.failing = true
+      const replies = client.startPut('h1', keyNamed('b/k'), operationOf(1), 0, { contentType: mutationType, options })
+      cluster.clock.advance(200)
+      const [reply] = replies as readonly StoreReply[]
+      return reply?.kind === 'refused' ? `${reply.fault.code} ${reply.fault.outcome}` : `${reply?.kind}`
+    })
+  t.same(outcomesWith({}), ['written', 'written', 'written'])
+  t.same(outcomesWith({ replicas: 1 }).toSorted(), ['storage_failed indeterminate', 'written', 'written'])
+})
