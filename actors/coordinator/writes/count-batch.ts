@@ -26,7 +26,7 @@ import { routeAgain } from '../request-route.ts'
 import { withPart } from '../tracing/ended-request.ts'
 import { listPut } from './put-list.ts'
 import { put } from './put-operation.ts'
-import { failUnasked, type Minted, noteAccepted, type SharedWrite, writeStrengthOf } from './put-terms.ts'
+import { failUnasked, type Minted, noteAccepted, type SharedWrite } from './put-terms.ts'
 
 interface Member {
   readonly routed: RoutedRequest<PutRequest>
@@ -139,8 +139,7 @@ class CountBatch implements RequestInFlight, GetConsumer, SharedWrite {
     const read = readStrengthOf(this.#first.route, slots.present.needed, slots.isStrict)
     // The context also covers a tombstone that this replica has purged. Otherwise that would win against the count elsewhere.
     const basis = { read, seen: known.context, counting: { known, counts }, shared: this }
-    // A list answers once any W owners have the write. A weak count also has to wait for this host's own replica.
-    if (writeStrengthOf(routed, true) !== 'strong' || !listPut(routed, basis, state, context)) put(state, routed, basis, context)
+    if (!listPut(routed, basis, state, context)) put(state, routed, basis, context)
   }
 
   refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void {

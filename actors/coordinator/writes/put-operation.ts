@@ -99,7 +99,7 @@ export class PutOperation implements RequestInFlight {
   #stage: PutStage = 'preparing'
   /** Set from `replicating` on. Until then, only this host's vnode has been asked. */
   #minted: Minted | undefined
-  /** The last fault that a replica has reported. */
+  /** The last fault that a replica has reported. For a count, that of this host's own disk takes precedence. */
   #lastFault: Fault | undefined
   /** The stamp of the last rival that an owner has reported. */
   #rivalMs = 0
@@ -183,7 +183,7 @@ export class PutOperation implements RequestInFlight {
         this.slots.answered(slot, reply.durability === 'flushed', context.recently())
         break
       case 'failed':
-        this.#lastFault = reply.fault
+        if (!this.#isRefusedCount) this.#lastFault = reply.fault
         this.slots.failed(slot, context.recently(), reply.fault.detail)
         if (this.#stage === 'minting') return this.#step(eventOfRefusal(reply.fault), state, context, reply.fault)
         if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#askFallbackFor(slot, context)
@@ -313,17 +313,22 @@ export class PutOperation implements RequestInFlight {
   }
 
   #verdict(): Verdict {
-    const here = this.slots.verdict === 'met' ? this.#countVerdict() : this.slots.verdict
+    const here = this.#verdictHere()
     const others = this.#others?.verdict ?? 'met'
     return here === 'unmet' || others === 'met' ? here : others
   }
 
-  /** The next count adds to this host's record and to what it reads. One of the two has to include this count, or it is lost. */
-  #countVerdict(): Verdict {
+  /** Whether the write is a count that this host's own disk has refused. */
+  get #isRefusedCount(): boolean {
+    return this.#basis.counting !== undefined && this.slots.is(this.slots.ownSlot, 'failed')
+  }
+
+  /** The next count starts from this host's record and from a read. If the record lacks this count, the read has to find it. */
+  #verdictHere(): Verdict {
     const { slots } = this
-    if (this.#basis.counting === undefined || slots.is(slots.ownSlot, 'answered')) return 'met'
-    if (writeStrengthOf(this.#routed, slots.isStrict) === 'strong') return 'met'
-    return slots.isWaiting ? 'waiting' : 'unmet'
+    const { verdict } = slots
+    if (verdict !== 'met' || !this.#isRefusedCount || writeStrengthOf(this.#routed, slots.isStrict) === 'strong') return verdict
+    return slots.isWaiting && writeStrengthOf(this.#routed, true) === 'strong' ? 'waiting' : 'unmet'
   }
 
   get #version(): Minted {

@@ -96,3 +96,16 @@ t.test('counts: the disk of the first owner fails → a strong increment succeed
   t.same(outcomesWith({}), ['written', 'written', 'written'])
   t.same(outcomesWith({ replicas: 1 }).toSorted(), ['storage_failed indeterminate', 'written', 'written'])
 })
+
+t.test('counts: the disk of any owner hangs → even a weak increment does not wait for it', async t => {
+  for (const host of hosts) {
+    const { cluster, client } = new Site(9)
+    cluster.machine(host).disk.slowMs = Number.POSITIVE_INFINITY
+    const replies = client.startPut('h1', keyNamed('b/k'), operationOf(1), 0, {
+      contentType: mutationType,
+      options: { replicas: 1 }
+    })
+    cluster.clock.advance(200)
+    fits(t, replies, [{ kind: 'written' }])
+  }
+})
