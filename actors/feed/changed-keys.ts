@@ -4,6 +4,7 @@ import { limits } from '../../model/limits.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { isReachable } from '../ring/ring-view.ts'
+import { stateOf } from '../vnode/changes/change-note.ts'
 import { type DeliveredChanges, type Shown, shownAt } from './delivered-changes.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { type FeedReads, type KeyRead, retryMsAfter } from './feed-reads.ts'
@@ -84,7 +85,7 @@ export class ChangedKeys {
   add(note: OpenNote): void {
     const { noted, record } = note
     note.record = undefined
-    if (this.#delivered.has(noted) || (record !== undefined && this.#takeRecord(note, record))) return this.#sink.done(note)
+    if (this.#isDelivered(noted) || (record !== undefined && this.#takeRecord(note, record))) return this.#sink.done(note)
     const changed = this.#changedOf(noted.key)
     changed.notes.push(note)
     if (!this.#isHeld(note)) return this.#read(changed)
@@ -97,6 +98,12 @@ export class ChangedKeys {
     const changed = this.#changedOf(key)
     changed.isAgain = true
     this.#read(changed)
+  }
+
+  /** A read in flight may still deliver an older record of a key that is not remembered. The note then has to correct that. */
+  #isDelivered(noted: OpenNote['noted']): boolean {
+    const delivered = this.#delivered
+    return delivered.has(noted) && (delivered.remembers(noted.key) || this.#keys.get(noted.key)?.isReading !== true)
   }
 
   /** @returns false if the record may be older than what the consumer has, or may lack some of it */
@@ -195,7 +202,7 @@ export class ChangedKeys {
     const delivered = this.#delivered
     if (delivered.hasForgottenSince(count)) return 'overtaken'
     const ownMs = isAgain ? this.#sink.expiredToMs() : this.#ports.wallMs()
-    const wallMs = notes.reduce((latest, each) => Math.max(latest, each.wallMs), ownMs)
+    const wallMs = notes.reduce((latest, each) => Math.max(latest, wallMsFor(each, record)), ownMs)
     const shown = shownAt(record, wallMs, notes.at(-1)?.noted.expires)
     const relation = delivered.relationOf(key, shown)
     const isOvertaken = delivered.hasChangedSince(key, count)
@@ -224,6 +231,12 @@ export class ChangedKeys {
   #isVoted(key: Key): boolean {
     return this.#ports.propertiesOf(bucketOf(key)).type === 'consistent'
   }
+}
+
+/** The time on the note's host. A record that it has found expired stays expired, even if its clock has been set back since. */
+function wallMsFor({ noted, wallMs }: OpenNote, record: Uint8Array): number {
+  const isItsExpiry = noted.kind === 'expired' && record.length > 0 && noted.state === stateOf(digestOf(record), true)
+  return isItsExpiry ? Math.max(wallMs, noted.wallMs) : wallMs
 }
 
 /** Whether all notes are about this record. Otherwise, the feed may have yet to read most notes of its change. */

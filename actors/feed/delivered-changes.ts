@@ -111,6 +111,11 @@ export class DeliveredChanges {
     return (this.#last(key)?.number ?? 0) > count
   }
 
+  /** Whether the key's last change is known well enough to tell which records are older. A position's fingerprint is not. */
+  remembers(key: Key): boolean {
+    return this.#last(key) !== undefined
+  }
+
   /** Whether the consumer has the change that a note is about, or a later one. */
   has({ key, state, vnode, counter }: Noted): boolean {
     const last = this.#last(key)

@@ -3,7 +3,7 @@ import { idOf, numbersOf, type PlaceMark, type ReadonlyMarks } from '../../model
 import { bucketOf, type Key } from '../../model/key.ts'
 import { wireOfOwnMarks, wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
 import type { HostView } from '../ring/ring-view.ts'
-import type { Noted } from '../vnode/changes/change-note.ts'
+import type { ChangeNote } from '../vnode/changes/change-note.ts'
 import { type Lack, undonePlace } from '../vnode/changes/list-head.ts'
 import { notesIn } from './earlier-lists.ts'
 import { type ChangesListed, type ListChanges, type ListNotes, type NotesListed, resumed } from './list-protocol.ts'
@@ -15,7 +15,7 @@ export interface OpenNote {
   readonly list: number
   /** 0 if the list gives no number for each note. */
   readonly number: number
-  readonly noted: Noted
+  readonly noted: ChangeNote
   /** When the record changed, on the feed's clock. Only the order of deliveries rests on it. */
   readonly changedMs: number
   /** The minted record, and a time on the feed's clock before which it was certainly not minted. */

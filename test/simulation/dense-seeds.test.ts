@@ -97,6 +97,14 @@ t.test('I61: the only owner cannot store two counts, and a fallback keeps both �
   t.strictSame(runDenseSeed({ seed: 836_282_297, kind: 'plain-counts' }).violations, [])
 })
 
+t.test('I12: a removal finds a delete that only one owner has → the element stays removed', async t => {
+  t.strictSame(runDenseSeed({ seed: 244_493_883, kind: 'mergeable' }).violations, [])
+})
+
+t.test('I40: a resumed feed reads an older record, while the notes of the latest arrive → it delivers that again', async t => {
+  t.strictSame(runDenseSeed({ seed: 244_493_583, kind: 'mergeable' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

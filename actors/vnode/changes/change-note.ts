@@ -35,7 +35,7 @@ export interface Noted {
 
 /** A replica's note that the record of a key has changed. */
 export interface ChangeNote extends Noted {
-  /** When it changed, in milliseconds since 1970. It only orders the notes of different lists, and is shown to operators. */
+  /** When it changed, in milliseconds since 1970. It orders the notes of different lists, and dates an expiry. */
   readonly wallMs: number
   /** When the note was added, in seconds on the clock of its list. */
   readonly addedSeconds: number

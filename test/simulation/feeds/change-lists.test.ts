@@ -5,6 +5,7 @@ import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { versionWithRange } from '../../../model/wire-version.ts'
 import type { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
+import { servingCluster } from '../serving-cluster.ts'
 import { FollowedCluster, notesOn, pull, shown } from './feed-rig.ts'
 
 const seeds = Number(process.env['CARILLON_FEED_SEEDS'] ?? 1)
@@ -385,4 +386,20 @@ t.test('lists: a snapshot at a host whose clock is behind → no key whose expir
     [...first, ...rig.follow()].filter(change => change.startsWith('put')),
     ['put stays 1']
   )
+})
+
+t.test('I40: a clock is set back a little, just after an expiry was noted → the consumer still gets the expiry', async t => {
+  const { cluster, client } = servingCluster({ seed: 2, hosts: 1, threads: 1, partitions: 8, isRepairing: true })
+  let { position } = pull(cluster, 'h1', '')
+  const nextChanges = (): string[] => {
+    const pulled = pull(cluster, 'h1', position)
+    position = pulled.position
+    return pulled.changes.map(({ op }) => op)
+  }
+  cluster.clock.advance(250)
+  client.put('h1', keyOfText('b', 'a'), 'v', undefined, {}, { ttlSeconds: 40 })
+  t.same(nextChanges(), ['put'])
+  t.ok(cluster.simulation.runUntil(() => notesOn(cluster, 'h1').length >= 2, 100_000, 10))
+  cluster.host('h1').skew(-300)
+  t.same(nextChanges(), ['expire'])
 })
