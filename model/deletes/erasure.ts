@@ -1,4 +1,4 @@
-import { isIntent } from '../consistent/ballot.ts'
+import { hasBallot, isIntent } from '../consistent/ballot.ts'
 import { expiredVersions, expiryTimes } from '../mergeable/folded.ts'
 import { hasVersion, newest, type Sibling, type Siblings, stampStepMs, versionAt } from '../versions/siblings.ts'
 
@@ -53,8 +53,11 @@ export function isOnlyErasure(before: Siblings, after: Siblings, nowMs: number):
   const expired = expiredVersions(before, nowMs)
   // A touch keeps the dot, and may bring back a value that had expired here.
   const isKept = (version: Sibling): boolean => versionAt(before, version)?.expiresMs === version.expiresMs
-  // A tombstone with another expiry has replaced a version that this replica never had, but that a reader may have seen.
-  const erasesKnown = (version: Sibling): boolean => isErased(version) && version.expiresMs === lastExpiryOf(before, nowMs)
+  // A tombstone with other times has replaced a version that this replica never had, but that a reader may have seen.
+  const erasesKnown = (version: Sibling): boolean =>
+    isErased(version) &&
+    version.expiresMs === lastExpiryOf(before, nowMs) &&
+    (hasBallot(version) || version.modifiedMs <= newest(before)!.modifiedMs + stampStepMs)
   return (
     expired.length > 0 &&
     after.versions.every(version => erasesKnown(version) || isIntent(version) || isKept(version)) &&

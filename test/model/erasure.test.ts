@@ -36,6 +36,7 @@ t.test('erasure: a write, delete or touch comes with it → not taken for a mere
   t.notOk(isOnly(late, { ...late, vnode: 9 }), 'a write at another vnode')
   t.notOk(isOnly(late, tombstone(9, 1)), 'a delete')
   t.notOk(isOnly(late, tombstone(9, 1, { expiresMs: 90 })), 'the erasure of a version that this replica never had')
+  t.notOk(isOnly(late, tombstone(9, 1, { expiresMs: 100, modifiedMs: 50 })), 'the same, if that version kept the expiry')
   t.notOk(isOnly({ ...early, expiresMs: 900 }, late), 'a touch')
   t.notOk(isOnly(deleted), 'a live value is gone')
   t.notOk(isOnlyErasure(record, record, 99), 'nothing has expired')
