@@ -23,6 +23,7 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
   const isStopped = hasStopped(host.name, cluster)
   const start = isStopped ? 'start it again once its process has exited' : 'start it again, or restart it if it hangs'
   if (host.state === 'suspect') return isStopped ? start : 'it may just be slow: check again in a few seconds'
+  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(cluster, host.dc)]
   const { successor } = host
   if (successor !== undefined)
     return `this is the former identity of ${successor}, which will take its place once all other hosts are running or being removed`
@@ -30,7 +31,6 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
   const succession = successionOf(cluster, host.name)
   if (succession !== undefined) return `start it again, or let its successor take over: ${succession.detail}`
-  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(cluster, host.dc)]
   const forGood = [...replacingWays(cluster, host, called), ...removingWays(cluster, host, called)]
   return [
     way(start),
