@@ -105,6 +105,10 @@ t.test('I40: a resumed feed reads an older record, while the notes of the latest
   t.strictSame(runDenseSeed({ seed: 244_493_583, kind: 'mergeable' }).violations, [])
 })
 
+t.test('I34: the only owner cannot store the deletes of a clear → the clear does not succeed by hints alone', async t => {
+  t.strictSame(runDenseSeed({ seed: 95_937_039, kind: 'mergeable' }).violations, [])
+})
+
 t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
   t.teardown(() => rmSync(folder, { recursive: true }))

@@ -43,8 +43,7 @@ import {
   type Minted,
   type RoutedWrite,
   type WriteBasis,
-  writeOf,
-  writeStrengthOf
+  writeOf
 } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { fallbackAtOf } from '../reply-times.ts'
@@ -99,7 +98,7 @@ export class PutOperation implements RequestInFlight {
   #stage: PutStage = 'preparing'
   /** Set from `replicating` on. Until then, only this host's vnode has been asked. */
   #minted: Minted | undefined
-  /** The last fault that a replica has reported. For a count, that of this host's own disk takes precedence. */
+  /** The last fault that a replica has reported. */
   #lastFault: Fault | undefined
   /** The stamp of the last rival that an owner has reported. */
   #rivalMs = 0
@@ -183,7 +182,7 @@ export class PutOperation implements RequestInFlight {
         this.slots.answered(slot, reply.durability === 'flushed', context.recently())
         break
       case 'failed':
-        if (!this.#isRefusedCount) this.#lastFault = reply.fault
+        this.#lastFault = reply.fault
         this.slots.failed(slot, context.recently(), reply.fault.detail)
         if (this.#stage === 'minting') return this.#step(eventOfRefusal(reply.fault), state, context, reply.fault)
         if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#askFallbackFor(slot, context)
@@ -318,17 +317,18 @@ export class PutOperation implements RequestInFlight {
     return here === 'unmet' || others === 'met' ? here : others
   }
 
-  /** Whether the write is a count that this host's own disk has refused. */
-  get #isRefusedCount(): boolean {
-    return this.#basis.counting !== undefined && this.slots.is(this.slots.ownSlot, 'failed')
-  }
-
-  /** The next count starts from this host's record and from a read. If the record lacks this count, the read has to find it. */
+  /**
+   * If this host's own replica has refused the write, it keeps the earlier record. The next count would start from that record.
+   * The keys of a clear would stay visible, unless enough other owners have the delete.
+   */
   #verdictHere(): Verdict {
     const { slots } = this
     const { verdict } = slots
-    if (verdict !== 'met' || !this.#isRefusedCount || writeStrengthOf(this.#routed, slots.isStrict) === 'strong') return verdict
-    return slots.isWaiting && writeStrengthOf(this.#routed, true) === 'strong' ? 'waiting' : 'unmet'
+    if (this.#stage !== 'replicating' || !slots.is(slots.ownSlot, 'failed')) return verdict
+    if (this.#basis.counting !== undefined) return 'unmet'
+    const { request } = this.#routed
+    if (verdict !== 'met' || slots.isStrict || request.kind !== 'delete' || request.clears === undefined) return verdict
+    return slots.isWaiting ? 'waiting' : 'unmet'
   }
 
   get #version(): Minted {

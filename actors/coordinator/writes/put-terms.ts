@@ -173,11 +173,6 @@ export function expiresMsOf({ request, route }: RoutedRequest, context: Coordina
     : context.wallMs() + Math.max(1, Math.round(ttlSeconds * 1000))
 }
 
-/** Whether the bucket's usual reads are sure to find the write. @param isStrict whether owners alone have met its quorum */
-export function writeStrengthOf({ route: { properties, set }, needs }: RoutedWrite, isStrict: boolean): Strength {
-  return strength(properties.r || quorumOf(set.present), needs.needed, set.present, !isStrict)
-}
-
 /** The quorum of a write. */
 interface WriteQuorum {
   readonly answered: number
@@ -200,10 +195,11 @@ export function acceptWrite(
   const { request, route, needs } = routed
   const { siblings, context: written } = minted
   const { view, wire } = state.ring!
+  const { present } = route.set
   const grade = weakerOf(
     // The acknowledgements of a set take the place of its read.
     contested === undefined ? read : readStrengthOf(route, needs.needed, isStrict),
-    writeStrengthOf(routed, isStrict)
+    strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
   )
   const isTouch = request.kind === 'put' && request.mode === 'touch'
   const isMutation = update !== undefined && !isTouch

@@ -127,7 +127,7 @@ const noRoom = fault(
 )
 const damaged = fault(
   'corrupt_record',
-  'it has a damaged record, and a host that is unavailable may have the only intact copy: try again when all hosts are up'
+  'it has a damaged record, and a host that is unavailable may have the only intact copy: try again, with all hosts up if possible'
 )
 const unanswered = fault('timeout', 'an owner did not answer in time')
 

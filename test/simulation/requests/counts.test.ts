@@ -83,7 +83,7 @@ t.test('counts: a restore of numbers that a delete hides → they are reported a
   }
 })
 
-t.test('counts: the disk of the first owner fails → a strong increment succeeds, and a weak one is not acknowledged', async t => {
+t.test('counts: the disk of the first owner fails → no increment is acknowledged, whatever its quorum', async t => {
   const outcomesWith = (options: PutRequest['options']): string[] =>
     hosts.map(host => {
       const { cluster, client } = new Site(8)
@@ -93,8 +93,8 @@ t.test('counts: the disk of the first owner fails → a strong increment succeed
       const [reply] = replies as readonly StoreReply[]
       return reply?.kind === 'refused' ? `${reply.fault.code} ${reply.fault.outcome}` : `${reply?.kind}`
     })
-  t.same(outcomesWith({}), ['written', 'written', 'written'])
-  t.same(outcomesWith({ replicas: 1 }).toSorted(), ['storage_failed indeterminate', 'written', 'written'])
+  for (const options of [{}, { replicas: 1 }])
+    t.same(outcomesWith(options).toSorted(), ['storage_failed indeterminate', 'written', 'written'])
 })
 
 t.test('counts: the disk of any owner hangs → even a weak increment does not wait for it', async t => {
