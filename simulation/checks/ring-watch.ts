@@ -63,9 +63,14 @@ export class RingWatch {
     this.#lost.add(uid)
   }
 
-  /** The host's disk is put back. Its next ring lacks the members that came later, although they have not gone. */
+  /**
+   * The host's disk is put back. Its next ring lacks the members that came later, although they have not gone, and has those that
+   * went later, although they have not returned. The other hosts still have to keep those out.
+   */
   putBack(name: string): void {
     this.#voters.delete(name)
+    const { uid } = this.#cluster.machine(name)
+    for (const pair of this.#gone) if (pair.startsWith(`${uid} `)) this.#gone.delete(pair)
   }
 
   /** Checks no further ring, as when an operator has accepted a loss. */

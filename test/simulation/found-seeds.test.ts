@@ -24,6 +24,8 @@ t.test('I57: the successor of a dead host has no room for a partition, even abov
 })
 
 const commands = {
+  'I16: a disk is put back to the time before a drained host left → that host does not count as a member again':
+    '--seed 856838455 --hosts 5 --minutes 0.25 --data-threads 6 --clients 6',
   'I46: a change of weight would give partitions to a dead host, which returns before its removal → no vote misses a value':
     '--seed 429441062 --hosts 5 --minutes 0.25 --data-threads 7 --clients 6',
   'I42: the host of a group has left the ring, and gets the renewal of a long call → the key stays with its consumer':
