@@ -23,7 +23,7 @@ import { isWelcome, knockAtDoor, screenStranger, settleNames, takeHello, takeUnw
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
 import { type AgentMessage, gatedContext, GossipFile, keptFields } from './gossip-file.ts'
 import { healingAtStart, healingRound, observeHealing } from './gossip-healing.ts'
-import { measureDisk, takeDisk } from './gossip-room.ts'
+import { measureDisk, measureDiskFirst, takeDisk } from './gossip-room.ts'
 import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
@@ -382,7 +382,8 @@ function takeGossip(
     case 'gossip-sync':
       return takeSync(state, message, context)
     case 'gossip-rows':
-      return takeRows(state, message, context)
+      takeRows(state, message, context)
+      return measureDiskFirst(state, context)
     case 'gossip-table':
       return takeTable(state, message, context)
   }

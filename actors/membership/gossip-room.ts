@@ -44,6 +44,11 @@ export function measureDisk(state: GossipState, context: GossipContext): void {
   askForMachine(state.nextSequence++, diskPeriodMs, context)
 }
 
+/** A newcomer begins to fetch as soon as it knows the members. The estimate for its join must not wait for the next round. */
+export function measureDiskFirst(state: GossipState, context: GossipContext): void {
+  if (state.room.askedMs === Number.NEGATIVE_INFINITY) measureDisk(state, context)
+}
+
 export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipContext): void {
   const self = selfOf(state, context)
   if (facts.bytes === 0 || isGone(self.state)) return
