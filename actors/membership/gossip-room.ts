@@ -44,9 +44,10 @@ export function measureDisk(state: GossipState, context: GossipContext): void {
   askForMachine(state.nextSequence++, diskPeriodMs, context)
 }
 
-/** A newcomer begins to fetch as soon as it knows the members. The estimate for its join must not wait for the next round. */
+/** A newcomer begins to fetch as soon as it knows the members. If they have data, its estimate must not wait for a round. */
 export function measureDiskFirst(state: GossipState, context: GossipContext): void {
-  if (state.room.askedMs === Number.NEGATIVE_INFINITY) measureDisk(state, context)
+  if (state.room.askedMs !== Number.NEGATIVE_INFINITY) return
+  if (ringRowsOf(state).some(({ healing }) => (healing?.disk?.dataBytes ?? 0) > 0)) measureDisk(state, context)
 }
 
 export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipContext): void {

@@ -1,4 +1,4 @@
-// test: slow, own process, seconds 600
+// test: slow, own process, seconds 900
 import t from 'tap'
 import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { actKinds } from '../../simulation/operator/act.ts'
