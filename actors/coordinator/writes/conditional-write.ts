@@ -50,8 +50,6 @@ interface Finding {
   readonly strength: Strength
   /** Only fallbacks answered, and they know nothing of the key. */
   readonly isBlind: boolean
-  /** As many replicas hold this record as the write would need. Otherwise it may stem from a write that has failed. */
-  readonly isAgreed: boolean
 }
 
 /**
@@ -133,12 +131,11 @@ export function changeValue(
   if (isFault(mutation)) return withOutcome(mutation, 'preparing', false)
   const { mode, ttlSeconds, contentType, isRestore = false } = routed.request
   readFirst(state, routed, context, found => {
-    const { known, exists, isBlind, isAgreed, strength: read } = found
+    const { known, exists, isBlind, strength: read } = found
     // A removal that finds nothing still has its id remembered, unless it is refused.
     // One that finds an expired value is written too, since a concurrent touch may still renew that.
-    // So is one that finds a delete which too few replicas have, since a later read could miss that delete.
-    const isGone = () => known === emptySiblings || (isAgreed && !hasValue(known, 0))
-    const leavesNothing = () => mutation.id === undefined && (mode === 'touch' || isGone())
+    // So is one that finds a tombstone, since a read cannot tell whether that delete is on enough disks.
+    const leavesNothing = () => mutation.id === undefined && (mode === 'touch' || known === emptySiblings)
     if (!exists && isRemoval(mutation) && (isBlind || leavesNothing()))
       return answerUnchanged(state, routed, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
     const update = {
@@ -177,7 +174,7 @@ function readFirst(
   if (missing !== undefined) return fail(missing)
 
   /** @param slots undefined if a sole owner has read its record */
-  const write = (record: Uint8Array, slots: ReplicaSlots | undefined, isStrict: boolean, differed = false): void => {
+  const write = (record: Uint8Array, slots: ReplicaSlots | undefined, isStrict: boolean): void => {
     const read = slots === undefined ? routed : withPart(routed, 'read', slots)
     const known = record.length === 0 ? emptySiblings : decodeSiblings(record)
     const wallMs = context.wallMs()
@@ -188,8 +185,7 @@ function readFirst(
       (exists ? undefined : revivalFault(request, known, expiresMsOf(routed, context), wallMs))
     if (unmet !== undefined) return fail(unmet, read)
     const strength = readStrengthOf(route, slots?.present.needed ?? needs.needed, isStrict)
-    const isAgreed = !differed && needs.needed >= routed.needs.needed
-    const basis = basisOf({ known, exists, wallMs, strength, isBlind, isAgreed })
+    const basis = basisOf({ known, exists, wallMs, strength, isBlind })
     if (basis === undefined) return
     if (hasWritten) return putAgain(state, read, { sent: { restamps: 0 }, ...basis }, context)
     const next = routeAgain(read, state, context)
@@ -202,8 +198,7 @@ function readFirst(
   if (own !== 'ask-vnode') return write(own ?? noRecord, undefined, true)
   const reading = { ...routed, needs }
   const consumer: GetConsumer = {
-    got: ({ siblings, slots, differed, hasSloppyDatacenter }) =>
-      write(siblings, slots, slots.isStrict && hasSloppyDatacenter !== true, differed),
+    got: ({ siblings, slots, hasSloppyDatacenter }) => write(siblings, slots, slots.isStrict && hasSloppyDatacenter !== true),
     refused: (why, slots) => fail(why, withPart(routed, 'read', slots))
   }
   if (isEverywhere && request.kind === 'delete' && !isConditional(request))

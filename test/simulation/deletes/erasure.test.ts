@@ -168,6 +168,34 @@ t.test('I12: a removal without an id finds its set expired → no element is lef
   )
 })
 
+t.test('I12: a removal finds a delete that no disk has stored → it is acknowledged only once the disks work', async t => {
+  for (const hosts of [1, 3]) {
+    const { cluster, client } = servingCluster({ seed: 1, hosts, partitions })
+    client.setBucket('sets', { type: 'set' })
+    const key = keyOfText('sets', 'k')
+    const apply = (text: string) => client.put('h1', key, text, undefined, {}, { contentType: mutationType })?.kind
+    apply('{"add":["a","b"]}')
+    for (const { disk } of cluster.machines) disk.slowMs = Number.POSITIVE_INFINITY
+    t.equal(client.delete('h1', key)?.kind, 'refused')
+    t.equal(apply('{"remove":["a"]}'), 'refused')
+    for (const { disk } of cluster.machines) disk.slowMs = 0
+    wait(cluster, 10_000)
+    t.equal(apply('{"remove":["a"]}'), 'written')
+  }
+})
+
+t.test('I12: a removal at each_quorum finds a delete that another datacenter lacks → it is not acknowledged', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 1, datacenters: 2, partitions })
+  client.setBucket('sets', { type: 'set' })
+  const key = keyOfText('sets', 'k')
+  const apply = (text: string) =>
+    client.put('h1', key, text, undefined, { level: 'each_quorum' }, { contentType: mutationType })?.kind
+  t.equal(apply('{"add":["a","b"]}'), 'written')
+  cluster.network.cut('h1', 'h2')
+  t.equal(client.delete('h1', key)?.kind, 'written')
+  t.equal(apply('{"remove":["a"]}'), 'refused')
+})
+
 t.test('erasure: a host is away while a value replaces another and expires → neither comes back', async t => {
   const { cluster, client } = servingCluster({ seed: 5, hosts: 3, ...quick })
   const key = keyOfText('b', 'k')
