@@ -10,11 +10,15 @@ export function awayNames(hosts: readonly HostOutline[]): string[] {
   return hosts.filter(isAway).map(({ name }) => name)
 }
 
-/** Whether all members of one of several datacenters are down. Only a running member could replace or remove one of them. */
+/**
+ * Whether all members of one of several datacenters are down. Only a running member that has finished joining could replace or
+ * remove one of them. If each of them has returned under a new identity, none is missing.
+ */
 export function isDatacenterDown({ hosts }: ClusterOutline, dc: string): boolean {
-  const members = hosts.filter(host => isPresent(host) && !host.waiting)
+  const members = hosts.filter(host => isPresent(host) && !host.waiting && host.state !== 'joining')
   const own = members.filter(host => host.dc === dc)
-  return own.length > 0 && own.length < members.length && own.every(({ state }) => state === 'down')
+  const isOneMissing = own.some(({ successor }) => successor === undefined)
+  return isOneMissing && own.length < members.length && own.every(({ state }) => state === 'down')
 }
 
 /** The hosts that keep all others from erasing, until they return or an operator acts. */

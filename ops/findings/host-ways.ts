@@ -23,10 +23,10 @@ export function awayWays(cluster: ClusterOutline, host: HostOutline, called: Cal
   const isStopped = hasStopped(host.name, cluster)
   const start = isStopped ? 'start it again once its process has exited' : 'start it again, or restart it if it hangs'
   if (host.state === 'suspect') return isStopped ? start : 'it may just be slow: check again in a few seconds'
-  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(cluster, host.dc)]
   const { successor } = host
   if (successor !== undefined)
     return `this is the former identity of ${successor}, which will take its place once all other hosts are running or being removed`
+  if (isDatacenterDown(cluster, host.dc)) return [way(start), datacenterRemovalWay(cluster, host.dc)]
   const healing = cluster.healing?.host === host.name && cluster.healing.state !== 'blocked' ? cluster.healing : undefined
   if (healing?.state === 'under way') return `start it again, or let the cluster heal: ${healingText(healing, durationText)}`
   const succession = successionOf(cluster, host.name)

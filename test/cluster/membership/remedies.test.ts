@@ -291,6 +291,21 @@ t.test('only a spare of a datacenter still runs → the advice is to remove the 
   await follow(t, rig, ...advice)
 })
 
+t.test(
+  'a datacenter is lost, and one host returns with an empty disk → the advice is still to remove the datacenter',
+  async t => {
+    const rig = new JobRig(3, { hosts: 2, datacenters: 2 })
+    for (const host of ['h3', 'h4']) lose(rig, host)
+    rig.cluster.wipe('h4')
+    rig.cluster.start('h4')
+    rig.wait(30_000)
+    const advice = await advisedAt(rig, 'host_away')
+    t.same(advice, ['remove --datacenter dc2'])
+    lose(rig, 'h4')
+    await follow(t, rig, ...advice)
+  }
+)
+
 t.test('a datacenter is removed, but its buckets are not taken over yet → the advice is to keep its hosts shut down', async t => {
   const about = await new JobRig(7, { hosts: 1 }).admin('h1', 'cluster', {})
   const findings = reasonFindings(reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'removed' }), about)
