@@ -83,8 +83,11 @@ async function reportOf(core: StoreCore, host: string, listsAll: boolean, timeou
 /** Hosts that all others report as not reached. A host that is down would otherwise be listed once for every other host. */
 function unreachedBy(reports: readonly HostReport[]): readonly string[] {
   const counts = new Map<string, number>()
-  for (const { name, probes } of reports.flatMap(({ members }) => members))
-    if (probes === 'not') counts.set(name, (counts.get(name) ?? 0) + 1)
+  for (const { members } of reports) {
+    // A host that has returned with an empty disk shares its name with its former identity.
+    const names = new Set(members.flatMap(({ name, probes }) => (probes === 'not' ? name : [])))
+    for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
+  }
   const answering = new Set(reports.map(({ host }) => host))
   return [...counts].filter(([name, count]) => !answering.has(name) && count === reports.length).map(([name]) => name)
 }

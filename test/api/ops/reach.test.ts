@@ -40,6 +40,16 @@ t.test(
   }
 )
 
+t.test('reach: a host and its former identity are both down → it is listed once, and the network is not blamed', async t => {
+  const { ask, store } = await httpClusterRig(t)
+  store.inspect(() => ({ connections: (_, report) => report({ routes: null, links: [] }) }))
+  const down = { name: 'c', probes: 'not', forMs: 30_000 }
+  store.change<ReachReply>('reach', reach => ({ ...reach, members: [down, down] }))
+  store.kill('c')
+  const { unreached, pairs } = (await ask('GET', '/api/v1/reach')).json()
+  t.same({ unreached, pairs }, { unreached: ['c'], pairs: [] })
+})
+
 const cut = (from: string, to: string): ReachShown => ({
   from,
   to,
