@@ -43,7 +43,7 @@ const nothing = new Uint8Array(0)
 /**
  * Hands the strays of one partition to their owners, and erases them here.
  *
- * 1. This host's vnode says whether it has any.
+ * 1. This host's vnode says whether it has any, or a floor for their buckets.
  * 2. It gives up its floors and returns a token, which any message meant for an owner invalidates.
  * 3. The ring keeper confirms that the ring is still the same.
  * 4. The vnode lists a page of keys and digests, and each owner says which of those records it has flushed.
@@ -70,7 +70,8 @@ export class Eviction {
 
   *steps(): Steps {
     const first = yield* this.#list(undefined, 1)
-    if (first.strays.length === 0 && first.corrupt === 0) return
+    // A restore stores versions under the owners' floors. A floor that stayed here would later declare them purged.
+    if (first.strays.length === 0 && first.corrupt === 0 && first.hasFloor !== true) return
     for (let tokens = 1; (yield* this.#evict()) === 'refused'; tokens++) if (tokens === tokensMax) this.task.stop('failed')
   }
 

@@ -64,6 +64,12 @@ export function isChosen({ names, isListed }: BucketChoice, bucket: string): boo
   return names.includes(bucket) === isListed
 }
 
+/** Whether some bucket is in both choices. */
+export function overlap(one: BucketChoice, other: BucketChoice): boolean {
+  const [listed, rest] = one.isListed ? [one, other] : [other, one]
+  return !listed.isListed || listed.names.some(bucket => isChosen(rest, bucket))
+}
+
 /** The classes with the chosen buckets in class 0, which no floor covers. */
 export function classesWithout({ replicas, others }: KeyClasses, choice: BucketChoice): KeyClasses {
   const counts = new Map(others)

@@ -73,16 +73,25 @@ export function stripped(held: Siblings, own: Floor | undefined, others: Floor):
 }
 
 /**
- * What a new owner keeps of its own record of a key when it takes a partition over from another owner.
+ * What a new owner keeps of its own record of a key when it takes a partition over from another owner. As in `admitted`, a value
+ * that is held under a floor that is at least as high was not purged. The other owner has lost it, or has missed its restore.
  * @param floor the other owner's floor, read before `theirs`
  * @param theirs the other owner's record; undefined if it has none
+ * @param ownFloor the floor that already holds for `own`, if there is one
  * @returns `own` itself if nothing is dropped; undefined if nothing remains
  */
-export function keptBeside(own: Siblings, floor: Floor, theirs: Siblings | undefined): Siblings | undefined {
+export function keptBeside(
+  own: Siblings,
+  floor: Floor,
+  theirs: Siblings | undefined,
+  ownFloor: Floor | undefined
+): Siblings | undefined {
   const isKnown = ({ vnode, counter }: Sibling): boolean =>
     theirs !== undefined && (isSeen(theirs.context, vnode, counter) || hasVersion(theirs, { vnode, counter }))
   const versions = own.versions.filter(version => !covers(floor, version.vnode, version.counter) || isKnown(version))
   if (versions.length === own.versions.length) return own
+  const dropsValue = own.versions.some(version => !version.tombstone && !versions.includes(version))
+  if (dropsValue && ownFloor !== undefined && descends(ownFloor, floor)) return own
   reached('a takeover drops a purged version')
   return versions.length === 0 ? undefined : claimingNothingElse(versions)
 }

@@ -126,7 +126,7 @@ t.test(
     const knows = ({ context }: Siblings, { vnode, counter }: Sibling): boolean => isSeen(context, vnode, counter)
     fc.assert(
       fc.property(vectors, records, fc.option(records, { nil: undefined }), (floor, own, theirs) => {
-        const kept = keptBeside(own, floor, theirs)
+        const kept = keptBeside(own, floor, theirs, undefined)
         const merged = theirs === undefined ? kept : kept === undefined ? theirs : merge(kept, theirs)
         const plain = theirs === undefined ? own : merge(own, theirs)
         for (const one of merged?.versions ?? []) {
@@ -141,10 +141,13 @@ t.test(
       })
     )
     const stale = siblings([version(3, 4)], [3, 4])
-    t.equal(keptBeside(stale, [3, 6], undefined), undefined)
-    t.equal(keptBeside(stale, [3, 3], undefined), stale)
-    t.equal(keptBeside(stale, [3, 6], stale), stale)
-    t.same(keptBeside(siblings([version(3, 4), version(5, 1)], [3, 4, 5, 1]), [3, 6], undefined), siblings([version(5, 1)]))
+    t.equal(keptBeside(stale, [3, 6], undefined, undefined), undefined)
+    t.equal(keptBeside(stale, [3, 3], undefined, undefined), stale)
+    t.equal(keptBeside(stale, [3, 6], stale, undefined), stale)
+    t.same(
+      keptBeside(siblings([version(3, 4), version(5, 1)], [3, 4, 5, 1]), [3, 6], undefined, undefined),
+      siblings([version(5, 1)])
+    )
   }
 )
 
@@ -292,7 +295,7 @@ t.test('I5: floor: a covered value arrives beside a covered tombstone → kept i
 
 t.test('I12: floor: the old owner has replaced a version of the new one → what the new one had replaced stays so', async t => {
   const own = siblings([version(3, 4), tombstone(8, 2)], [3, 4, 8, 2])
-  t.equal(keptBeside(own, [3, 6], siblings([version(3, 5), version(8, 1)], [3, 5])), own)
+  t.equal(keptBeside(own, [3, 6], siblings([version(3, 5), version(8, 1)], [3, 5]), undefined), own)
 })
 
 const promise = tombstone(7, 2, { contentType: intentType(2) })

@@ -24,6 +24,8 @@ t.test('I57: the successor of a dead host has no room for a partition, even abov
 })
 
 const commands = {
+  'I36: a restore lowers n after a purge, and the only owner left takes the partition over from another host → no value is dropped':
+    '--seed 758375663 --hosts 5 --minutes 0.25 --data-threads 4 --clients 6',
   'I57: a newcomer could copy its whole share within a round, but has no room for it → its join is held':
     '--seed 23719358 --hosts 5 --minutes 0.25 --data-threads 4 --clients 6',
   'I16: a disk is put back to the time before a drained host left → that host does not count as a member again':

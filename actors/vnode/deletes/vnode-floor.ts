@@ -22,7 +22,7 @@ import { reached } from '../../../model/rare-branches.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type Completion, retiredMs, type RecordStore } from '../../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../../ring/floor-codec.ts'
-import { allBuckets, type BucketChoice, classesHash, classesWithout } from '../../ring/key-classes.ts'
+import { allBuckets, type BucketChoice, bucketsOfClass, classesHash, classesWithout, overlap } from '../../ring/key-classes.ts'
 import { acknowledge, refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import { firstChosen } from '../scans/chosen-keys.ts'
 import type { NoteRepair } from '../repair/damage-protocol.ts'
@@ -121,6 +121,11 @@ export class VnodeFloors {
     const floor = vectorIn(this.#kept, key)
     const theirs = this.#takeover?.vectorFor(key)
     return floor === undefined || theirs === undefined ? (floor ?? theirs) : join(floor, theirs)
+  }
+
+  /** Whether a floor applies to any of these buckets. */
+  appliesTo(buckets: BucketChoice): boolean {
+    return this.#kept.some(({ classes, n }) => overlap(bucketsOfClass(classes, n), buckets))
   }
 
   /** Set while the partition is being taken over from another owner. */

@@ -2,6 +2,7 @@ import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { readIfSound, type RecordReader } from '../../../storage/record-store.ts'
+import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeRepair } from '../repair/vnode-repair.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -9,6 +10,7 @@ import { type ListStrays, type ReadStrays, type Stray, strayPageMs } from './str
 
 interface Holder {
   readonly partition: number
+  readonly floors: VnodeFloors
   readonly repair: VnodeRepair
 }
 
@@ -22,7 +24,7 @@ export function patienceMsOf(context: VnodeContext): number {
   return Math.min(strayPageMs, context.deadlineMs - context.now()) / 2
 }
 
-export function listStrays({ partition, repair }: Holder, message: ListStrays, context: VnodeContext): void {
+export function listStrays({ partition, floors, repair }: Holder, message: ListStrays, context: VnodeContext): void {
   const { after, buckets, pairsMax, replyTo } = message
   const slice = { partition, after, pairsMax, buckets, bytesMax: listedBytesMax, patienceMs: patienceMsOf(context) }
   const page = scanSlice(slice, 'strays', message, context)
@@ -36,7 +38,7 @@ export function listStrays({ partition, repair }: Holder, message: ListStrays, c
     if (bytes >= replyBytesMax) break
   }
   const next = strays.length < page.pairs.length ? strays.at(-1)!.key : page.next
-  context.send(replyTo, { kind: 'strays', strays, next, corrupt: page.corrupt.length })
+  context.send(replyTo, { kind: 'strays', strays, next, corrupt: page.corrupt.length, hasFloor: floors.appliesTo(buckets) })
 }
 
 export function readStrays({ partition }: Holder, message: ReadStrays, context: VnodeContext): void {

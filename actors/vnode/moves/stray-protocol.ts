@@ -50,8 +50,16 @@ export interface Stray {
 
 /** Replies of a vnode about strays, handled by the stray agent. */
 export type StrayReply =
-  /** `next` is undefined at the end. `corrupt` counts the damaged records, which are not listed. */
-  | { readonly kind: 'strays'; readonly strays: readonly Stray[]; readonly next: Key | undefined; readonly corrupt: number }
+  | {
+      readonly kind: 'strays'
+      readonly strays: readonly Stray[]
+      /** Undefined at the end. */
+      readonly next: Key | undefined
+      /** Counts the damaged records, which are not listed. */
+      readonly corrupt: number
+      /** Whether a floor still applies to these buckets. Missing in earlier releases. */
+      readonly hasFloor?: boolean
+    }
   | {
       readonly kind: 'strays-read'
       /** Without the records that are missing or damaged. */

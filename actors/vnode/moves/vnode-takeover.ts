@@ -56,7 +56,7 @@ const shortPagePairs = 16
 
 /**
  * Takes a partition over from an owner, page by page in key order. A record is decoded only if its key is already here, or
- * may have been purged here. If the owner's floor covers a local version that the owner does not hold, that version was deleted, and is dropped. The floor therefore holds
+ * may have been purged here. Local versions that the owner has purged are dropped (`keptBeside`). The owner's floor therefore holds
  * here too, for the keys compared so far. After the last page it holds for the whole partition, and is stored.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
@@ -201,8 +201,8 @@ export class VnodeTakeover {
     const theirs = decodeSiblings(siblings)
     const floor = this.#floors.takeover?.theirsFor(key)
     const own = before === undefined ? undefined : decodeSiblings(before)
-    const kept = own === undefined || floor === undefined ? own : keptBeside(own, floor, theirs)
     const ownFloor = this.#floors.vectorFor(key)
+    const kept = own === undefined || floor === undefined ? own : keptBeside(own, floor, theirs, ownFloor)
     const taken = ownFloor === undefined ? theirs : admitted(ownFloor, kept, theirs, floor)
     const ours = kept === own ? before : bytesOf(kept)
     if (taken === undefined) return this.#keep(key, before, ours, page, context)
@@ -215,7 +215,7 @@ export class VnodeTakeover {
     const floor = this.#floors.takeover?.theirsFor(key)
     if (floor === undefined) return
     const own = decodeSiblings(before)
-    const kept = keptBeside(own, floor, undefined)
+    const kept = keptBeside(own, floor, undefined, this.#floors.vectorFor(key))
     if (kept !== own) this.#keep(key, before, bytesOf(kept), page, context)
   }
 

@@ -5,7 +5,7 @@ import { decodeFloor, encodeFloor, floorKeysOf } from '../../../actors/ring/floo
 import type { KeptFloor } from '../../../actors/ring/floor-codec.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Ref } from '../../../bus/bus.ts'
-import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { MemoryStore } from '../../../storage/simulated/memory-store.ts'
 import fc from '../../properties.ts'
@@ -230,6 +230,17 @@ t.test('I12: the source of a takeover drops its floors between two pages → the
   fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), { kind: 'taken' })
   const raised = { ...floor, vector: [floor.vector[0]!, 60] }
   fits(t, ask(rig, 'taken', take({ after: key, floors: [raised] })), { kind: 'taken' }, 'a raised floor is accepted')
+})
+
+t.test('I5: the source of a takeover lacks a value under its floor → it is dropped only if that floor is higher', async t => {
+  const other = { key, siblings: recordBy('h2', 4) }
+  for (const pairs of [[], [other]])
+    for (const counter of [50, 60]) {
+      const rig = rigWithRecord(true)
+      ask(rig, 'taken', take({ pairs, floors: [{ ...floor, vector: [floor.vector[0]!, counter] }] }))
+      const { versions } = decodeSiblingsOrEmpty(ask(rig, 'record', read).siblings)
+      t.equal(versions.length, pairs.length + (counter === 50 ? 1 : 0), `${pairs.length} other values, a floor of ${counter}`)
+    }
 })
 
 t.test('strays: a record with a dot of this vnode id is erased → the vnode no longer claims to know all its dots', async t => {
