@@ -1,15 +1,16 @@
 import { refTo, type Ref } from '../../../bus/bus.ts'
+import type { Floor } from '../../../model/deletes/floor.ts'
 import { type HoldCause, Holds, type Obstacle } from '../../../model/deletes/hold.ts'
 import { fault } from '../../../model/fault.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
-import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
+import { type BucketTable, keyClassesOf, resizesOf } from '../../ring/bucket-table.ts'
 import { heldSecondsGauge, type ListHolds } from '../hold-protocol.ts'
 import { Waiter, type Wake } from '../waiter.ts'
 import { EpochCheck } from './epoch-check.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
-import { FloorRound, type RoundEnd } from './floor-round.ts'
-import { bucketsOfClasses, classesHash, type KeyClasses } from '../../ring/key-classes.ts'
+import { FloorRound, type RoundEnd, type RoundSubject } from './floor-round.ts'
+import { bucketsOfClasses, classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
 import { epochOfAll, instabilityOf, isStable, leaderOf } from '../../ring/floor-owners.ts'
@@ -30,6 +31,7 @@ type AgentMessage =
   | { readonly kind: 'check-again' }
 
 type AgentContext = Context<AgentMessage, SystemResources>
+type FloorWanted = Extract<VnodeReply, { kind: 'floor-wanted' }>
 
 /** State of a partition that this host leads, because it is the first owner. */
 interface Led {
@@ -41,12 +43,22 @@ interface Led {
   deleted: number
   why: string
   attempt: Attempt | undefined
+  /** The value of `AgentState.changes` for which the floors were last renewed. */
+  renewed: number
 }
 
-/** The rounds of one partition, one for each class that has tombstones. They follow each other without a pause. */
+/** After keys have got other owners, every class has a round, so that those owners get the floors too. */
+interface Renewal {
+  readonly changes: number
+  readonly inherited: Floor
+}
+
+/** The rounds of one partition, one for each class that needs it. They follow each other without a pause. */
 interface Attempt {
   /** The classes that have not had their round. */
-  readonly classes: number[]
+  classes: readonly number[]
+  readonly withTombstones: readonly number[]
+  readonly renewal: Renewal | undefined
   purged: number
   /** Why the first round that failed did so; '' if none has. */
   why: string
@@ -56,12 +68,14 @@ interface Attempt {
 interface AgentState {
   view: RingView | undefined
   table: BucketTable
+  /** How often the members or the classes have changed since the start. */
+  changes: number
   readonly led: Map<number, Led>
   readonly rounds: Map<number, FloorRound>
   /** The ends of those rounds that a change of the ring has abandoned. They keep their places until the next look. */
   readonly abandoned: Map<number, RoundEnd>
-  /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
-  readonly waiting: Map<number, readonly number[]>
+  /** Partitions that wait for a round, in the order of their turns. */
+  readonly waiting: Map<number, Attempt>
   nextRound: number
   readonly waiter: Waiter<VnodeReply>
   readonly check: EpochCheck
@@ -96,6 +110,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
     return {
       view: undefined,
       table: {},
+      changes: 0,
       led: new Map(),
       rounds: new Map(),
       abandoned: new Map(),
@@ -116,8 +131,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
   receive(state, message, context) {
     switch (message.kind) {
       case 'ring':
-        state.table = message.table
-        takeRing(state, message.view)
+        takeRing(state, message, context)
         return retryCheck(state, message.view, context)
       case 'renew-ring':
         return followRing(context, state.view)
@@ -152,13 +166,23 @@ function roundMsOf(context: AgentContext): number {
   return periodsOf(context.resources).floors.roundMs
 }
 
-function takeRing(state: AgentState, view: RingView): void {
+function takeRing(state: AgentState, { view, table }: RingNews, context: AgentContext): void {
+  if (state.view !== undefined && ownershipOf(state.view, state.table) !== ownershipOf(view, table)) {
+    state.changes++
+    for (const led of state.led.values()) led.dueMs = context.now()
+  }
+  state.table = table
   // Rounds in progress assume that the members have not changed.
   if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view)) {
     for (const round of state.rounds.values()) round.abandon('ring_changing', 'the ring is changing')
     state.waiting.clear()
   }
   state.view = view
+}
+
+/** Changes whenever keys may get other owners. */
+function ownershipOf(view: RingView, table: BucketTable): string {
+  return `${epochOfAll(view)} ${classesHash(keyClassesOf(table, view.replicas))}`
 }
 
 function classesOf(state: AgentState, view: RingView): KeyClasses {
@@ -182,7 +206,7 @@ function look(state: AgentState, context: AgentContext): void {
     }
     let led = state.led.get(partition)
     if (led === undefined) {
-      led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, deleted: 0, why: '', attempt: undefined }
+      led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, deleted: 0, why: '', attempt: undefined, renewed: 0 }
       state.led.set(partition, led)
     }
     // One partition for each obstacle does not pause, so that the agent soon learns when that is gone.
@@ -221,7 +245,7 @@ function leads(view: RingView, partition: number, self: number): boolean {
   return preferenceOf(view.owners, partition, 1)[0] === self && (view.others ?? []).every(other => dc < other.dc)
 }
 
-function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wanted' }>, context: AgentContext): void {
+function wanted(state: AgentState, reply: FloorWanted, context: AgentContext): void {
   const { view } = state
   const led = state.led.get(reply.partition)
   if (view === undefined || led === undefined) return
@@ -229,7 +253,9 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
   led.tombstones = reply.tombstones
   led.deleted = reply.waiting ?? led.deleted
   led.dueMs = context.now() + led.pauseMs
-  if (reply.classes.length === 0) {
+  const renewal = renewalOf(state, led, reply)
+  const classes = renewal === undefined ? reply.classes : classesIn(classesOf(state, view))
+  if (classes.length === 0) {
     led.why = ''
     return hold(state, reply.partition, undefined, context)
   }
@@ -238,13 +264,20 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
     led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
     return hold(state, reply.partition, instabilityOf(view), context)
   }
-  state.waiting.set(reply.partition, reply.classes)
+  state.waiting.set(reply.partition, { classes, withTombstones: reply.classes, renewal, purged: 0, why: '', obstacle: undefined })
   startRounds(state, context)
+}
+
+/** While n is changing, the new owners lack records, and the earlier floors stay. */
+function renewalOf({ changes, table }: AgentState, led: Led, { joined, isCurrent }: FloorWanted): Renewal | undefined {
+  if (joined.length === 0) led.renewed = changes
+  const isDue = joined.length > 0 && (led.renewed !== changes || !isCurrent)
+  return isDue && resizesOf(table) === '' ? { changes, inherited: joined } : undefined
 }
 
 function startRounds(state: AgentState, context: AgentContext): void {
   const { view } = state
-  for (const [partition, classes] of state.waiting) {
+  for (const [partition, attempt] of state.waiting) {
     if (view === undefined || state.rounds.size >= roundsMax) return
     state.waiting.delete(partition)
     const led = state.led.get(partition)
@@ -253,8 +286,8 @@ function startRounds(state: AgentState, context: AgentContext): void {
       [...state.rounds.values()].some(({ subject }) => subject.partition === partition && subject.checked === undefined)
     )
       continue
-    led.attempt = { classes: classes.slice(1), purged: 0, why: '', obstacle: undefined }
-    startRound(state, view, partition, classes[0]!, context)
+    led.attempt = attempt
+    startNextRound(state, view, partition, attempt, context)
   }
   if (view !== undefined) startChecks(state, view, context)
 }
@@ -268,20 +301,23 @@ function startChecks(state: AgentState, view: RingView, context: AgentContext): 
   while (state.rounds.size < roundsMax) {
     const part = state.check.begin(state.nextRound)
     if (part === undefined) return
-    startRound(state, view, part.partition, part.n, context, context.resources.epochs?.unsettled)
+    startRound(
+      state,
+      { partition: part.partition, n: part.n, view, checked: context.resources.epochs?.unsettled, inherited: [] },
+      context
+    )
   }
 }
 
-function startRound(
-  state: AgentState,
-  view: RingView,
-  partition: number,
-  n: number,
-  context: AgentContext,
-  checked?: readonly number[]
-): void {
+function startNextRound(state: AgentState, view: RingView, partition: number, attempt: Attempt, context: AgentContext): void {
+  const [n, ...rest] = attempt.classes
+  attempt.classes = rest
+  startRound(state, { partition, n: n!, view, checked: undefined, inherited: attempt.renewal?.inherited ?? [] }, context)
+}
+
+function startRound(state: AgentState, subject: Omit<RoundSubject, 'classes'>, context: AgentContext): void {
   const id = state.nextRound++
-  const round = new FloorRound({ partition, n, view, classes: classesOf(state, view), checked }, state.waiter, context)
+  const round = new FloorRound({ ...subject, classes: classesOf(state, subject.view) }, state.waiter, context)
   state.rounds.set(id, round)
   round.start(end => (end.obstacle?.cause === 'ring_changing' ? state.abandoned.set(id, end) : settle(state, id, end, context)))
 }
@@ -305,13 +341,17 @@ function settle(state: AgentState, id: number, { why, obstacle, purged }: RoundE
     attempt.purged += purged
     attempt.why ||= why
     attempt.obstacle ??= obstacle
-    const next = attempt.classes.shift()
-    if (next !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, next, context)
+    // A bucket of the class that failed may still depend on the floor of its former class, which a round would replace.
+    if (why !== '') attempt.classes = attempt.classes.filter(each => attempt.withTombstones.includes(each))
+    if (attempt.classes.length > 0 && view !== undefined && isStable(view))
+      return startNextRound(state, view, partition, attempt, context)
+    const isRenewed = attempt.renewal !== undefined && attempt.why === '' && attempt.classes.length === 0
+    if (isRenewed) led.renewed = attempt.renewal.changes
     const { pauseMsMax, roundMs } = periodsOf(context.resources).floors
     led.attempt = undefined
     led.why = attempt.why
     hold(state, partition, attempt.obstacle ?? (attempt.purged === 0 ? { cause: 'unproved' } : undefined), context)
-    led.pauseMs = attempt.purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
+    led.pauseMs = attempt.purged > 0 || isRenewed ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
     led.dueMs = context.now() + led.pauseMs
   }
   startRounds(state, context)

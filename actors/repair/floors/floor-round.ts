@@ -7,7 +7,7 @@ import { MerkleTree } from '../../../model/repair/merkle-tree.ts'
 import { probeKeyOf } from '../../../model/probe-key.ts'
 import { joinPurges, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
-import { counterOf, descends, type VersionVector } from '../../../model/versions/version-vector.ts'
+import { counterOf, descends, join, type VersionVector } from '../../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfErasure } from '../../../model/wire-version.ts'
 import { reached } from '../../../model/rare-branches.ts'
 import type { Context } from '../../../runtime/actor.ts'
@@ -35,6 +35,8 @@ export interface RoundSubject {
   readonly classes: KeyClasses
   /** The vnode ids of a check; undefined in a round for a floor. */
   readonly checked: readonly number[] | undefined
+  /** In a renewal, the floors that earlier rounds have proved for any class. The new floor includes them. */
+  readonly inherited: VersionVector
 }
 
 /** The outcome of a round. */
@@ -138,7 +140,7 @@ export class FloorRound {
       ({ floor }, at): FloorWitness => ({ floor, seen: roots[at]!.seen, seenBefore: before[at]!.seen })
     )
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
-    const floor = provenFloor(witnesses, [...minting, ...unsettled])
+    const floor = join(provenFloor(witnesses, [...minting, ...unsettled]), this.subject.inherited)
     if (prepared.some(kept => liftsOverUnsettled(floor, kept.floor, unsettled))) this.#task.stop(differ)
     yield* this.#raise(floor, prepared)
     this.#purged = yield* this.#sweep(floor)
@@ -208,10 +210,10 @@ export class FloorRound {
   }
 
   *#prepare(before: readonly TreeRoot[], minting: readonly number[]): Steps<readonly Prepared[]> {
-    const { n } = this.subject
+    const { n, inherited } = this.subject
     // A client's context may have any counter, so only `minting` keeps the bound below the dots that are still to come.
     const bound = provenFloor(
-      before.map(({ seen }) => ({ floor: [], seen, seenBefore: seen })),
+      before.map(({ seen }) => ({ floor: inherited, seen, seenBefore: seen })),
       minting
     )
     const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n, bound, replyTo }))

@@ -61,7 +61,11 @@ function outcomeOf(given: Given): Outcome {
   const replyRef = (correlation: number) => ({ correlation })
   const context = { host: 'h1', correlation: 0, send, replyRef, signal() {}, after() {}, cancel() {} }
   const waiter = new Waiter<VnodeReply>(context as never)
-  const round = new FloorRound({ partition: 0, n: 3, view, classes, checked: given.checked }, waiter, context as never)
+  const round = new FloorRound(
+    { partition: 0, n: 3, view, classes, checked: given.checked, inherited: [] },
+    waiter,
+    context as never
+  )
   let end = undefined as RoundEnd | undefined
   round.start(outcome => (end = outcome))
   for (const { host, phase, message } of sent) {

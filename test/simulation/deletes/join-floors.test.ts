@@ -1,7 +1,5 @@
 import t from 'tap'
 import { decodeFloor, encodeFloor, floorKeysOf } from '../../../actors/ring/floor-codec.ts'
-import { vectorIn, withLookup } from '../../../actors/vnode/deletes/kept-floors.ts'
-import { keyOfText } from '../../../model/key.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import type { Machine } from '../../../simulation/cluster/simulated-cluster.ts'
@@ -84,20 +82,15 @@ t.test(
   }
 )
 
-t.test('I5: n is lowered for a bucket without keys → the hosts that no longer own it give up their floors for it', async t => {
-  const { cluster, client } = servingCluster({ seed: 44, hosts: 3, partitions, isRepairing: true })
-  for (const { name } of cluster.machines) cluster.kill(name, false)
-  for (const machine of cluster.machines) placeFloor(machine)
-  for (const { name } of cluster.machines) cluster.start(name)
-  cluster.clock.advance(10_000)
-  client.setBucket('small', { n: 2 })
-  cluster.clock.advance(60_000)
-  const hostsWithFloor = (partition: number, bucket: string): number =>
-    cluster.machines.filter(({ disk }) => {
-      const kept = decodeFloor(disk.pairs(partition)!.get(floorKeysOf(replicas)[0])!)!
-      return vectorIn([withLookup(kept)], keyOfText(bucket, 'k')) !== undefined
-    }).length
-  for (let partition = 0; partition < partitions; partition++)
-    t.same([hostsWithFloor(partition, 'small'), hostsWithFloor(partition, 'other')], [2, 3])
-  t.same(crashesOf(cluster), [])
-})
+t.test(
+  'I5: a host has floors for partitions that it does not own, but no records of them → it gives those floors up',
+  async t => {
+    const { cluster } = servingCluster({ seed: 44, hosts: 4, partitions, isRepairing: true })
+    for (const { name } of cluster.machines) cluster.kill(name, false)
+    for (const machine of cluster.machines) placeFloor(machine)
+    for (const { name } of cluster.machines) cluster.start(name)
+    cluster.clock.advance(60_000)
+    t.equal(cluster.machines.flatMap(floorsOf).length, partitions * replicas)
+    t.same(crashesOf(cluster), [])
+  }
+)
