@@ -15,7 +15,7 @@ import { followRing, type RenewRing } from '../../membership/ring-keeper-protoco
 import type { RingNews } from '../../ring/ring-news.ts'
 import { epochOfAll, instabilityOf, isStable, leaderOf } from '../../ring/floor-owners.ts'
 import { awayOf } from '../../ring/participants.ts'
-import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import { periodsOf } from '../../ring/periods.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
@@ -31,7 +31,6 @@ type AgentMessage =
   | { readonly kind: 'check-again' }
 
 type AgentContext = Context<AgentMessage, SystemResources>
-type FloorWanted = Extract<VnodeReply, { kind: 'floor-wanted' }>
 
 /** State of a partition that this host leads, because it is the first owner. */
 interface Led {
@@ -43,8 +42,8 @@ interface Led {
   deleted: number
   why: string
   attempt: Attempt | undefined
-  /** The value of `AgentState.changes` for which the floors were last renewed. */
-  renewed: number
+  /** `AgentState.changes` at the last renewal. Undefined after a start, since a renewal may have been due then. */
+  renewed: number | undefined
 }
 
 /** After keys have got other owners, every class has a round, so that those owners get the floors too. */
@@ -206,7 +205,15 @@ function look(state: AgentState, context: AgentContext): void {
     }
     let led = state.led.get(partition)
     if (led === undefined) {
-      led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, deleted: 0, why: '', attempt: undefined, renewed: 0 }
+      led = {
+        dueMs: nowMs,
+        pauseMs: roundMsOf(context),
+        tombstones: -1,
+        deleted: 0,
+        why: '',
+        attempt: undefined,
+        renewed: undefined
+      }
       state.led.set(partition, led)
     }
     // One partition for each obstacle does not pause, so that the agent soon learns when that is gone.
@@ -245,7 +252,7 @@ function leads(view: RingView, partition: number, self: number): boolean {
   return preferenceOf(view.owners, partition, 1)[0] === self && (view.others ?? []).every(other => dc < other.dc)
 }
 
-function wanted(state: AgentState, reply: FloorWanted, context: AgentContext): void {
+function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wanted' }>, context: AgentContext): void {
   const { view } = state
   const led = state.led.get(reply.partition)
   if (view === undefined || led === undefined) return
@@ -253,7 +260,7 @@ function wanted(state: AgentState, reply: FloorWanted, context: AgentContext): v
   led.tombstones = reply.tombstones
   led.deleted = reply.waiting ?? led.deleted
   led.dueMs = context.now() + led.pauseMs
-  const renewal = renewalOf(state, led, reply)
+  const renewal = renewalOf(state, view, led, reply.joined)
   const classes = renewal === undefined ? reply.classes : classesIn(classesOf(state, view))
   if (classes.length === 0) {
     led.why = ''
@@ -268,11 +275,10 @@ function wanted(state: AgentState, reply: FloorWanted, context: AgentContext): v
   startRounds(state, context)
 }
 
-/** While n is changing, the new owners lack records, and the earlier floors stay. */
-function renewalOf({ changes, table }: AgentState, led: Led, { joined, isCurrent }: FloorWanted): Renewal | undefined {
-  if (joined.length === 0) led.renewed = changes
-  const isDue = joined.length > 0 && (led.renewed !== changes || !isCurrent)
-  return isDue && resizesOf(table) === '' ? { changes, inherited: joined } : undefined
+/** A single host has nobody to share its floors with. While n is changing, the new owners lack records, so the renewal waits. */
+function renewalOf({ changes, table }: AgentState, view: RingView, led: Led, joined: Floor): Renewal | undefined {
+  if (joined.length === 0 || hostsOfAll(view).length === 1) led.renewed = changes
+  return led.renewed !== changes && resizesOf(table) === '' ? { changes, inherited: joined } : undefined
 }
 
 function startRounds(state: AgentState, context: AgentContext): void {

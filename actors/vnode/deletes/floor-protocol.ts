@@ -123,8 +123,6 @@ export type FloorReply =
       readonly waiting?: number | undefined
       /** The join of the floors of all classes; empty if there are none. */
       readonly joined: VersionVector
-      /** Whether each class has a floor that was proved for its present buckets. */
-      readonly isCurrent: boolean
     }
   /**
    * `ids` lists the ids that mint here. Each has the counter up to which everything it minted is still held or was handed over.

@@ -22,16 +22,7 @@ import { reached } from '../../../model/rare-branches.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type Completion, retiredMs, type RecordStore } from '../../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../../ring/floor-codec.ts'
-import {
-  allBuckets,
-  type BucketChoice,
-  bucketsOfClass,
-  classesHash,
-  classesIn,
-  classesWithout,
-  type KeyClasses,
-  overlap
-} from '../../ring/key-classes.ts'
+import { allBuckets, type BucketChoice, bucketsOfClass, classesHash, classesWithout, overlap } from '../../ring/key-classes.ts'
 import { acknowledge, refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import { firstChosen } from '../scans/chosen-keys.ts'
 import type { NoteRepair } from '../repair/damage-protocol.ts'
@@ -135,13 +126,6 @@ export class VnodeFloors {
   /** The join of the floors of all classes. */
   get joined(): Floor {
     return this.#kept.reduce<Floor>((all, { vector }) => join(all, vector), [])
-  }
-
-  /** Whether each of these classes has a floor that was proved for the buckets that it has now. */
-  areProvedFor(classes: KeyClasses): boolean {
-    return classesIn(classes).every(n =>
-      this.#kept.some(kept => kept.n === n && classesHash(kept.classes) === classesHash(classes))
-    )
   }
 
   /** Whether a floor applies to any of these buckets. */

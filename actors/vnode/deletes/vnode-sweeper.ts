@@ -133,7 +133,6 @@ export class VnodeSweeper {
           : [...wanted].sort((a, b) => a - b),
       tombstones: this.#tombstones,
       joined: this.#floors.joined,
-      isCurrent: this.#floors.areProvedFor(classes),
       waiting:
         wanted.size === 0 && this.#left !== undefined ? 0 : context.resources.store.summary(this.#partition)?.total('tombstones')
     })

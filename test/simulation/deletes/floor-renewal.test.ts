@@ -1,5 +1,7 @@
 // test: seconds 240
 import t from 'tap'
+import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
+import { ringOf } from '../../../model/ring/ring.ts'
 import { backupDirectory } from '../backup/backup-rig.ts'
 import { namesIn, Site } from '../backup/restore-site.ts'
 import { crashesOf } from '../repair/exchange-cluster.ts'
@@ -62,4 +64,27 @@ t.test('I5: n is raised between a purge and a restore, and a disk is rolled back
   await site.operator.restore(directory, cut, { bucket: 'invoices' })
   rollBack()
   t.equal(countValues(site, invoices), invoices.length)
+})
+
+t.test('only the leaders have floors when the hosts start → all owners get them', async t => {
+  const site = new Site(5)
+  const { machines } = site.cluster
+  const names = namesIn('b')
+  for (const name of names) site.put(name, '1')
+  site.purge(names)
+  const keys = floorKeysOf(3)
+  const countFloors = (): number =>
+    machines.flatMap(({ disk }) => disk.partitions().filter(partition => disk.pairs(partition)!.has(keys[0]))).length
+  const before = countFloors()
+  const { members, cluster } = site.cluster.machine('h1').saved!
+  const ring = ringOf(members, cluster)
+  site.restart(name => {
+    const { disk } = site.cluster.machine(name)
+    for (const partition of disk.partitions())
+      if (ring.owners[partition]![0] !== name) disk.write(keys.map(key => ({ partition, key, record: undefined })))
+    disk.flush()
+    if (name === 'h3') t.equal(countFloors(), before / 3)
+  })
+  site.cluster.clock.advance(30_000)
+  t.equal(countFloors(), before)
 })
