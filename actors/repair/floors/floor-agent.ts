@@ -46,7 +46,7 @@ interface Led {
   renewed: number | undefined
 }
 
-/** After keys have got other owners, every class has a round, so that those owners get the floors too. */
+/** When the owners of keys change, a round is run for every class, so that the new owners get the floors too. */
 interface Renewal {
   readonly changes: number
   readonly inherited: Floor
@@ -275,7 +275,10 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
   startRounds(state, context)
 }
 
-/** A single host has nobody to share its floors with. While n is changing, the new owners lack records, so the renewal waits. */
+/**
+ * Returns the renewal that is due, if any. A partition without floors needs none, and neither does a cluster with only one host.
+ * A renewal is postponed while n is changing, because the new owners do not have all records yet.
+ */
 function renewalOf({ changes, table }: AgentState, view: RingView, led: Led, joined: Floor): Renewal | undefined {
   if (joined.length === 0 || hostsOfAll(view).length === 1) led.renewed = changes
   return led.renewed !== changes && resizesOf(table) === '' ? { changes, inherited: joined } : undefined
