@@ -1,6 +1,6 @@
-import { type CausalContext, emptyContext, withCounter, withDot } from '../causal-context.ts'
+import { type CausalContext, covers, emptyContext, withCounter, withDot } from '../causal-context.ts'
 import { emptySiblings, merge, type Sibling, type Siblings, write } from '../versions/siblings.ts'
-import { contextOfBytes, holdsAllOf, type SiblingsOutline } from '../versions/siblings-codec.ts'
+import { decodeSiblings, holdsAllOf, type SiblingsOutline } from '../versions/siblings-codec.ts'
 import { counterOf, type Dot } from '../versions/version-vector.ts'
 import {
   type Ballot,
@@ -34,11 +34,16 @@ const nothing: Held = Object.freeze({ value: undefined, ballot: noBallot, isOpen
  */
 export function heldIn({ context, versions }: Siblings): Held {
   const held = highestOf(versions)
-  const round = counterOf(context.vector, roundsId)
+  const round = roundOf(context)
   return round <= held.ballot.round ? held : { value: held.value, ballot: { round, vnode: last, counter: last }, isOpen: true }
 }
 
 const last = Number.MAX_SAFE_INTEGER
+
+/** The highest round that a record has seen; 0 if its key was never voted on. */
+export function roundOf(context: CausalContext): number {
+  return counterOf(context.vector, roundsId)
+}
 
 /** As `heldIn`, by the versions alone. For a proposal, this is what its host asks a vote for. */
 export function highestOf(versions: readonly Sibling[]): Held {
@@ -112,6 +117,20 @@ export function mergeHeld(a: Siblings, b: Siblings): Siblings {
 }
 
 /**
+ * A merge can drop an intent and keep a lower value of the same round. The context cannot name a ballot between two of one round,
+ * so it gets the next round, which keeps every promise that either record has made.
+ * @param merged the merge of `a` and `b`
+ * @returns `merged` itself if its ballot is as high as theirs, as in all other types of bucket
+ */
+export function withPromisesOf(merged: Siblings, a: Siblings, b: Siblings): Siblings {
+  const round = roundOf(merged.context)
+  if (round === 0) return merged
+  const { ballot } = heldIn(merged)
+  if ([a, b].every(record => compareBallots(heldIn(record).ballot, ballot) <= 0)) return merged
+  return { context: withCounter(merged.context, roundsId, round + 1), versions: merged.versions }
+}
+
+/**
  * Drops the values that have lost to a higher ballot. The winner's context does not cover one that no promising owner had.
  * @returns `siblings` itself if there is none, as in all other types of bucket
  */
@@ -131,24 +150,28 @@ function isUnvoted(version: Sibling): boolean {
 }
 
 /**
- * Whether a replica votes for a version.
- * @param held what the replica holds; undefined if it has no record of the key
+ * Whether a replica votes for a version. It refuses a late intent that its context already covers, since it could not store it.
+ * @param own the replica's record; undefined if it has none
  * @param purgedRound the highest round that may have been purged along with the record
  */
-export function votesFor(asked: Ballot, held: Held | undefined, purgedRound: number): boolean {
-  return held === undefined ? asked.round > purgedRound : compareBallots(asked, held.ballot) >= 0
+export function votesFor(asked: Ballot, own: Siblings | undefined, purgedRound: number): boolean {
+  if (own === undefined) return asked.round > purgedRound
+  const order = compareBallots(asked, heldIn(own).ballot)
+  return order === 0 || (order > 0 && !covers(own.context, asked.vnode, asked.counter))
 }
 
 /**
- * Whether a value replaces everything that a replica holds, because the writing host had seen it all. If so, the replica votes
- * for the value, and `mergeHeld` would return the new record. This is the usual case, and the check avoids decoding both records.
+ * Whether a value outranks everything that a replica holds, and its host had seen it all. If so, the replica votes for the value,
+ * and `mergeHeld` would return the new record. This is the usual case, and the check avoids decoding and merging the new record.
  * @param asked the record with the value
  * @param before the replica's record. If its context has no round, it says nothing about what its host had seen
  */
 export function replacesAll(asked: SiblingsOutline, before: Uint8Array): boolean {
   if (asked.hasTombstone) return false
-  const seen = contextOfBytes(before)
-  return counterOf(seen.vector, roundsId) > 0 && holdsAllOf(asked, before, seen)
+  const own = decodeSiblings(before)
+  if (roundOf(own.context) === 0 || !holdsAllOf(asked, before, own.context)) return false
+  const ballot = { round: roundOf(asked.context), vnode: asked.dots[0]!, counter: asked.dots[1]! }
+  return compareBallots(ballot, heldIn(own).ballot) >= 0
 }
 
 const noBytes = new Uint8Array(0)

@@ -61,6 +61,10 @@ t.test('I34: a clear finds a delete that is not flushed, and the power fails →
   t.strictSame(runDenseSeed({ seed: 9_301_375, kind: 'mergeable' }).violations, [])
 })
 
+t.test('I56: repair replaces an intent by a lower delete of the same round → the owner keeps its promise', async t => {
+  t.strictSame(runDenseSeed({ seed: 33_472_648, kind: 'consistent-counts' }).violations, [])
+})
+
 t.test('dense: one of six hosts gets an old disk after the load → the final reads wait until it has rejoined', async t => {
   t.strictSame(runDenseSeed({ seed: 833, kind: 'plain-counts' }).violations, [])
 })

@@ -1,8 +1,7 @@
 import { covers, counterSeen } from '../../../model/causal-context.ts'
-import { roundsId } from '../../../model/consistent/ballot.ts'
-import { heldIn } from '../../../model/consistent/held.ts'
+import { heldIn, roundOf } from '../../../model/consistent/held.ts'
 import type { Sibling, Siblings } from '../../../model/versions/siblings.ts'
-import { counterOf, type Dot, isSameDot } from '../../../model/versions/version-vector.ts'
+import { type Dot, isSameDot } from '../../../model/versions/version-vector.ts'
 import { reached } from '../../../model/rare-branches.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 
@@ -60,7 +59,7 @@ export class SentValues {
       const { context } = record
       const { value } = heldIn(record)
       const isCurrent = value === undefined || present === undefined ? value === present : isSameDot(value, present)
-      if (!isCurrent || counterOf(context.vector, roundsId) === 0) return false
+      if (!isCurrent || roundOf(context) === 0) return false
       if (this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))) return false
       const isProof = covers(context, this.#before.vnode, this.#before.counter)
       reached(isProof ? 'an outvoted write is run again' : 'a purged record proves nothing')

@@ -1,8 +1,8 @@
-import { roundsId } from '../../../model/consistent/ballot.ts'
+import { roundOf } from '../../../model/consistent/held.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { contextOfBytes } from '../../../model/versions/siblings-codec.ts'
-import { counterOf, type VersionVector } from '../../../model/versions/version-vector.ts'
+import type { VersionVector } from '../../../model/versions/version-vector.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import { bucketsOfClass } from '../../ring/key-classes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
@@ -18,7 +18,7 @@ export type FloorOf = (key: Key) => VersionVector | undefined
  * would name it, and it could arrive after the purge of a delete that outranks it.
  */
 function isUnflushedVote(partition: number, key: Key, record: Uint8Array, { resources }: VnodeContext): boolean {
-  return !resources.store.isSettled(partition, key) && counterOf(contextOfBytes(record).vector, roundsId) > 0
+  return !resources.store.isSettled(partition, key) && roundOf(contextOfBytes(record)) > 0
 }
 
 /** Replies with the records of listed keys, as many as fit. @param keysOf the keys with a hash */

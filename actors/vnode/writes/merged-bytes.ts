@@ -1,4 +1,4 @@
-import { withoutOutranked } from '../../../model/consistent/held.ts'
+import { roundOf, withoutOutranked, withPromisesOf } from '../../../model/consistent/held.ts'
 import { type Floor, withoutPurgeable } from '../../../model/deletes/floor.ts'
 import { keptBy, mergeBy, type Siblings } from '../../../model/versions/siblings.ts'
 import {
@@ -25,12 +25,12 @@ export function mergedBytes(
 ): Uint8Array {
   if (before === undefined) return incoming
   if (haveEqualHeaders(before, incoming) && outline.dots.length <= 2) return before
-  // The usual case: the incoming record has seen everything that is stored, and replaces it.
+  // The usual case: the incoming record has seen everything that is stored, and replaces it. Ballots have to be compared.
   const isOne = resolver !== 'last-write-wins' || outline.dots.length <= 2
-  if (isOne && holdsAllOf(outline, before)) return incoming
+  if (isOne && roundOf(outline.context) === 0 && holdsAllOf(outline, before)) return incoming
   const ours = decodeSiblings(before)
   const theirs: Siblings = decodeSiblings(incoming)
-  const merged = withoutOutranked(mergeBy(resolver, ours, theirs))
+  const merged = withPromisesOf(withoutOutranked(mergeBy(resolver, ours, theirs)), ours, theirs)
   const resolved = withoutPurgeable(keptBy(resolver, merged), [ours, theirs], floorOf?.() ?? [])
   if (resolved === theirs) return incoming
   return resolved === ours ? before : encodeSiblings(resolved)

@@ -83,14 +83,14 @@ export class VnodeVoter {
     const own = before === undefined ? undefined : decodeSiblings(before)
     const proposed = decodeSiblings(siblings)
     const { ballot, isOpen } = highestOf(proposed.versions)
-    const held = own === undefined ? undefined : heldIn(own)
     const purgedRound = this.#purgedRound(key)
-    const isOutranked = !votesFor(ballot, held, purgedRound)
+    const isOutranked = !votesFor(ballot, own, purgedRound)
     // An owner with a floor takes a covered version that it lacks for obsolete, so such a version must never be chosen.
     if (isOutranked || this.#floors.mayCover(ballot.vnode, ballot.counter)) {
       if (!isOutranked) reached('a vote comes after its floor')
-      else if (held === undefined) reached('a floor refuses a round')
-      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: Math.max(held?.ballot.round ?? 0, purgedRound) })
+      else if (own === undefined) reached('a floor refuses a round')
+      const round = Math.max(own === undefined ? 0 : heldIn(own).ballot.round, purgedRound)
+      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round })
     }
     const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed
     // The floors refused the whole record, and have replied to the sender.
@@ -146,10 +146,7 @@ function isSameRecord(held: Uint8Array | undefined, basis: Uint8Array): boolean 
 function assertMayVote(before: Uint8Array, proposed: Uint8Array, after: Uint8Array): void {
   const highestIn = (record: Uint8Array): Ballot => heldIn(decodeSiblings(record)).ballot
   assert(compareBallots(highestIn(proposed), highestIn(before)) >= 0, 'an owner never votes below a ballot that it holds')
-  const [asked, stored] = [heldIn(decodeSiblings(proposed)), highestIn(after)]
-  // If its host's later value has covered a late intent, only the round is stored.
-  const isStored = asked.isOpen ? stored.round === asked.ballot.round : compareBallots(stored, asked.ballot) === 0
-  assert(isStored, 'an owner stores the ballot that it votes for')
+  assert(compareBallots(highestIn(proposed), highestIn(after)) === 0, 'an owner stores the ballot that it votes for')
 }
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })

@@ -82,12 +82,29 @@ const dropsIntent = [promises, replicate(proposal(2, 8, idB))]
 table('voter, repair has dropped an intent', {
   'a lower round → outvoted': [[...dropsIntent, vote(proposal(2, 9, idB, proposal(2, 8, idB)))], { ...outvoted(3), kept: [8] }],
   'the round of the intent → outvoted': [[...dropsIntent, vote(proposal(3, 9))], outvoted(3)],
-  'the intent itself comes late → its round is kept': [
-    [replicate(proposal(2, 8, idB)), promises, vote(proposal(3, 9))],
-    outvoted(3)
-  ],
+  'the intent itself comes late → outvoted': [[replicate(proposal(2, 8, idB)), promises], { ...outvoted(2), kept: [8] }],
   'a confirmation of the value → outvoted': [[...dropsIntent, confirm(2, 8, idB)], outvoted(3)],
   'a higher round → voted': [[...dropsIntent, vote(proposal(4, 9))], { ...voted, kept: [9] }]
+})
+
+// A lower host of the same round has built on that value, and so it covers the intent too.
+const lower = proposal(3, 9, idA, proposal(2, 8, idB))
+const afterLower = vote(proposal(3, 10, idA, lower))
+table('voter, a lower value of the same round covers an intent', {
+  'it asks for a vote → outvoted': [[promises, vote(lower)], { ...outvoted(3), kept: [7] }],
+  'repair brings it, and its host goes on → outvoted': [[promises, replicate(lower), afterLower], { ...outvoted(4), kept: [9] }],
+  'repair brings it, and a read asks → outvoted': [[promises, replicate(lower), confirm(3, 9)], outvoted(4)],
+  'repair had dropped the intent before → outvoted': [[...dropsIntent, replicate(lower), afterLower], outvoted(4)],
+  'repair brings the intent from another owner → its promise holds here too': [
+    [vote(lower), replicate(intent(3, 7)), afterLower],
+    outvoted(4)
+  ],
+  'repair brings both again → the round rises only once': [
+    [promises, replicate(lower), replicate(lower), replicate(intent(3, 7)), afterLower],
+    outvoted(4)
+  ],
+  'the intent comes late → outvoted': [[vote(lower), promises], { ...outvoted(3), kept: [9] }],
+  'a higher round → voted': [[promises, replicate(lower), vote(proposal(5, 10, idA, lower))], { ...voted, kept: [10] }]
 })
 
 table('voter, sole owner', {

@@ -117,7 +117,7 @@ class Replicas {
     const votes: Siblings[] = []
     for (const [at, own] of this.records.entries()) {
       if (at !== host && (reached & (1 << at)) === 0) continue
-      const isVote = votesFor(heldIn(record).ballot, own === emptySiblings ? undefined : heldIn(own), 0)
+      const isVote = votesFor(heldIn(record).ballot, own === emptySiblings ? undefined : own, 0)
       const merged = mergeHeld(own, record)
       if (own !== emptySiblings && replacesAll(outlineOf(encodeSiblings(record)), encodeSiblings(own))) {
         this.replaced++
@@ -205,7 +205,7 @@ const intent = (round: number, vnode: number, counter: number) => tombstone(vnod
 t.test('votes: a replica holds a ballot → it votes for that one and higher ones, by round, then vnode, then counter', async t => {
   const rising = [version(9, 9), voted(1, 8, 8), voted(2, 3, 7), voted(2, 5, 1), voted(2, 5, 2)]
   for (const [at, own] of rising.entries()) {
-    const votes = rising.map(asked => votesFor(ballotOf(asked), heldIn(siblings([own])), 0))
+    const votes = rising.map(asked => votesFor(ballotOf(asked), siblings([own]), 0))
     t.strictSame(
       votes,
       rising.map((_, other) => other >= at)
