@@ -1,5 +1,6 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
+import { counterSeen } from '../../../model/causal-context.ts'
 import { type Ballot, noBallot } from '../../../model/consistent/ballot.ts'
 import { type Held, heldIn, intentOf, mergeHeld, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten, shownSerialOf, timeOfSerial } from '../../../model/consistent/shown-value.ts'
@@ -146,6 +147,9 @@ export class Decision implements Proposer {
       const record = context.resources.store.read(partition, this.#key)
       this.#known = record === undefined ? emptySiblings : decodeSiblings(record)
       this.#basis = record ?? noRecord
+      // The record is from a run that the directory has forgotten. No owner can store a dot that it covers, so a new id is needed.
+      const { dots } = context.resources
+      if (counterSeen(this.#known.context, dots.vnode) > dots.counter) dots.abandon('lost')
     } catch (error) {
       if (!(error instanceof CorruptRecord)) throw error
       // The vnode will read it again, and have it repaired.

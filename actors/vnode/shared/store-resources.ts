@@ -122,8 +122,8 @@ interface VnodeOwn
 }
 
 export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'use' | 'readCache'>> {
-  /** For the ballots of consistent buckets, and to continue an earlier id once the ring allows that. */
-  readonly dots: DotSource & Pick<DotClock, 'resume'>
+  /** For the ballots of consistent buckets, to give up an id, and to continue an earlier one once the ring allows that. */
+  readonly dots: DotSource & Pick<DotClock, 'resume' | 'abandon'>
 }
 
 export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>

@@ -1,10 +1,12 @@
 import t from 'tap'
 import { type Ballot, compareBallots } from '../../../model/consistent/ballot.ts'
-import { heldIn } from '../../../model/consistent/held.ts'
+import { heldIn, withValue } from '../../../model/consistent/held.ts'
 import { bucketOf } from '../../../model/key.ts'
-import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { emptySiblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
+import { version } from '../../model/records.ts'
 import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, self, uidOfHost } from './coordinator-rig.ts'
 
@@ -24,6 +26,20 @@ t.test('votes: the host gets a lower id between its intent and its value → a n
   fits(t, ballots, [{ round: 1 }, { round: 2 }, { round: 2 }])
   t.same(ballots.toSorted(compareBallots), ballots)
   fits(t, rig.replies, [{ kind: 'written' }])
+  t.same(rig.crashes, [])
+})
+
+t.test('votes: a restored record covers the next dots of this host → it takes a new id, and the put is written', async t => {
+  const epochOf = (number: number) => ({ vnode: vnodeIdOf(uidOfHost(self), number), counter: 0 })
+  const dots = new CountingDotClock(epochOf(9), { failures: () => 0, now: () => 0, renew: take => take(epochOf(10)) })
+  const rig = new CoordinatorRig({ dots })
+  rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+  const siblings = encodeSiblings(withValue(emptySiblings, 1, version(dots.vnode, 1_000), true))
+  rig.sendToVnode(replyTo => ({ kind: 'replicate', key, siblings, resolver: 'siblings', durability: 'flushed', replyTo }))
+  rig.put()
+  for (let step = 0; step < 2; step++) rig.answerAll({ kind: 'voted' })
+  t.equal(dots.vnode, epochOf(10).vnode)
+  fits(t, rig.replies.at(-1), { kind: 'written' })
   t.same(rig.crashes, [])
 })
 
