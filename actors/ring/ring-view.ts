@@ -168,6 +168,11 @@ export function ownersOf({ hosts, owners }: Pick<RingView, 'hosts' | 'owners'>, 
     .filter(host => host !== undefined)
 }
 
+/** The ring of one datacenter, which may be this host's own. */
+export function ringIn(view: RingView, dc: string): Pick<RingView, 'hosts' | 'owners'> {
+  return view.others?.find(other => other.dc === dc) ?? view
+}
+
 /** Whether the current ring change is about this host. */
 export function isMoving({ moving, companions }: RingView, { uid }: HostView): boolean {
   return uid === moving || companions?.includes(uid) === true

@@ -3,11 +3,13 @@ import { nameOf, type Side } from '../../../model/repair/comparison.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import { type HostView, isReachable, ownersOf, ringIn, type RingView } from '../../ring/ring-view.ts'
 import type { Steps } from '../waiter.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
-import type { ExchangeFigures, NodesAsk, RecordsOf } from './exchange-protocol.ts'
+import type { ExchangeFigures, NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
 import { answersByName } from './exchange-shares.ts'
 import type { OpenTree } from './open-tree.ts'
+import type { VnodeRequest } from './vnode-requests.ts'
 
 /** The window that a request means. A peer of 0.4.0 has none. */
 export interface InWindow {
@@ -33,6 +35,7 @@ const moveMax = 512
 /** Moves the records of differing keys in both directions, one batch at a time. A tree whose records do not all arrive is marked. */
 export class ExchangeMoves {
   readonly #messenger: ExchangeMessenger
+  readonly #view: RingView
   readonly #figures: ExchangeFigures
   readonly #gives: Giving
   /** A side whose disk is full gets no more records in this run. It still gives its own. */
@@ -40,8 +43,9 @@ export class ExchangeMoves {
   /** A side that declines values still gets the records that differ, since the deletes among them make room. */
   readonly #declining = new Set<Side>()
 
-  constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, gives: Giving) {
+  constructor(messenger: ExchangeMessenger, view: RingView, figures: ExchangeFigures, gives: Giving) {
     this.#messenger = messenger
+    this.#view = view
     this.#figures = figures
     this.#gives = gives
   }
@@ -140,17 +144,30 @@ export class ExchangeMoves {
     this.#figures.failed += reply.failed
     this.#figures.purged += reply.obsolete.length
     if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')
-    // That side has purged these keys, so the other drops whatever its floor covers.
-    const host = this.#messenger.hosts[otherOf(side)]
-    const sent = new Map(reply.obsolete.length === 0 ? [] : records.flatMap(({ pairs }) => pairs))
-    yield* this.#messenger.askVnodes(
-      reply.obsolete.map(([partition, key, floor]) => ({
-        host,
-        partition,
-        message: replyTo => ({ kind: 'strip', key, floor, digest: digestOf(sent.get(key)!), replyTo })
-      }))
-    )
+    yield* this.#messenger.askVnodes(this.#stripsOf(otherOf(side), records, reply.obsolete))
     return reply.richer
+  }
+
+  /** The other side has purged some of the records that `sender` has sent, so their holders drop whatever its floor covers. */
+  #stripsOf(sender: Side, records: readonly RecordsOf[], obsolete: readonly ObsoleteKey[]): VnodeRequest[] {
+    if (obsolete.length === 0) return []
+    const sent = new Map(records.flatMap(({ n, pairs }) => pairs.map(([key, siblings]) => [key, { n, siblings }] as const)))
+    return obsolete.flatMap(([partition, key, floor]) => {
+      const { n, siblings } = sent.get(key)!
+      const digest = digestOf(siblings)
+      return this.#holdersOf(sender, partition, n).map(
+        (host): VnodeRequest => ({ host, partition, message: replyTo => ({ kind: 'strip', key, floor, digest, replyTo }) })
+      )
+    })
+  }
+
+  /** Between datacenters, one host stands for all owners of its own. The others would only copy a dropped record back to it. */
+  #holdersOf(side: Side, partition: number, n: number): HostView[] {
+    const { hosts } = this.#messenger
+    const host = hosts[side]
+    if (hosts.self.dc === hosts.peer.dc) return [host]
+    const owners = ownersOf(ringIn(this.#view, host.dc), partition, n)
+    return [host, ...owners.filter(owner => owner.uid !== host.uid && isReachable(owner))]
   }
 }
 

@@ -106,7 +106,7 @@ export class ExchangeRun {
     // A host that is only asked for its strays must not receive keys that it does not own.
     const collectsStrays =
       takesOver && this.#shares.some(({ partition, n }) => needsStrays(view, preferenceOf(view.owners, partition, n)))
-    const moves = new ExchangeMoves(messenger, this.figures, collectsStrays ? 'never' : givingOf(self, peer, takesOver))
+    const moves = new ExchangeMoves(messenger, view, this.figures, collectsStrays ? 'never' : givingOf(self, peer, takesOver))
     this.#descent = new ExchangeDescent(messenger, moves)
     const window = this.#wire >= wireOfWindows ? this.#begun.window : undefined
     this.#passes = {

@@ -37,7 +37,8 @@ function stateAfterMove({ taken = keys.length, sent = keys, failed = 0 }: Move):
     replyRef: (correlation: number) => ({ correlation }),
     send: (_: unknown, request: ExchangeMessage) => requests.push(request)
   }
-  const [self, peer] = ringOfHosts(['h1', 'h2', 'h3'], 4).hosts
+  const view = ringOfHosts(['h1', 'h2', 'h3'], 4)
+  const [self, peer] = view.hosts
   const waiter = new Waiter<MessengerReply>(context as never)
   const messenger = new ExchangeMessenger(waiter, context as never, self!, peer!)
   const figures = { trees: 1, differing: 1, pulled: 0, pushed: 0, purged: 0, failed: 0, abandoned: 0 }
@@ -51,7 +52,7 @@ function stateAfterMove({ taken = keys.length, sent = keys, failed = 0 }: Move):
   }
   const pushed: ExchangeReply = { kind: 'records-pushed', stored: sent.length - failed, failed, obsolete: [] }
   const difference = { tree, wanted: keys.map(treeHashOf), given: [] }
-  messenger.task.run(new ExchangeMoves(messenger, figures, 'last').move([difference], {}))
+  messenger.task.run(new ExchangeMoves(messenger, view, figures, 'last').move([difference], {}))
   for (const { kind, replyTo } of requests) {
     context.correlation = replyTo.correlation
     waiter.receive(kind === 'fetch-records' ? fetched : pushed)

@@ -1,6 +1,7 @@
 // test: slow
 import t from 'tap'
 import type { Key } from '../../../model/key.ts'
+import { BackupOperator } from '../backup/backup-rig.ts'
 import { crashesOf } from '../repair/exchange-cluster.ts'
 import { areAllEqual, type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 
@@ -77,3 +78,30 @@ t.test(
     t.same(crashesOf(rig.cluster), [])
   }
 )
+
+t.test('I12: after a purge, the owners in one datacenter are rolled back → all of them drop the deleted keys', async t => {
+  const rig = datacenters({ seed: 34, partitions: 4 })
+  const { cluster } = rig
+  await new BackupOperator(cluster).setBucket('b', { n: 2 })
+  rig.run(30_000)
+  const keys = keysNamed(24)
+  for (const key of keys) rig.client.put('h1', key, 'old')
+  const snapshots = ['h1', 'h2'].map(name => {
+    rig.run(15_000)
+    cluster.stop(name)
+    const snapshot = cluster.backUp(name)
+    cluster.start(name)
+    return { name, snapshot }
+  })
+  rig.run(15_000)
+  for (const key of keys) t.equal(rig.client.delete('h1', key)?.kind, 'written')
+  t.ok(rig.until(() => holdersOf(rig, keys) === 0, 200_000))
+  for (const { name } of snapshots) cluster.kill(name, false)
+  for (const { name, snapshot } of snapshots) {
+    cluster.restore(name, snapshot)
+    cluster.start(name)
+  }
+  t.equal(holdersOf(rig, keys), 2)
+  t.ok(rig.until(() => holdersOf(rig, keys) === 0, 1_200_000))
+  t.same(crashesOf(cluster), [])
+})
