@@ -76,6 +76,7 @@ t.test('only the leaders have floors when the hosts start → all owners get the
   const countFloors = (): number =>
     machines.flatMap(({ disk }) => disk.partitions().filter(partition => disk.pairs(partition)!.has(keys[0]))).length
   const before = countFloors()
+  t.ok(before > 0, 'the purge has left floors')
   const { members, cluster } = site.cluster.machine('h1').saved!
   const ring = ringOf(members, cluster)
   site.restart(name => {
