@@ -147,7 +147,7 @@ export class Decision implements Proposer {
       const record = context.resources.store.read(partition, this.#key)
       this.#known = record === undefined ? emptySiblings : decodeSiblings(record)
       this.#basis = record ?? noRecord
-      // The record is from a run that the directory has forgotten. No owner can store a dot that it covers, so a new id is needed.
+      // A record from a run that the directory has forgotten can cover the next dots. No owner could store those, so take a new id.
       const { dots } = context.resources
       if (counterSeen(this.#known.context, dots.vnode) > dots.counter) dots.abandon('lost')
     } catch (error) {

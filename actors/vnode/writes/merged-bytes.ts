@@ -25,7 +25,8 @@ export function mergedBytes(
 ): Uint8Array {
   if (before === undefined) return incoming
   if (haveEqualHeaders(before, incoming) && outline.dots.length <= 2) return before
-  // The usual case: the incoming record has seen everything that is stored, and replaces it. Ballots have to be compared.
+  // The usual case: the incoming record has seen everything that is stored, and replaces it.
+  // A record with a round cannot take this shortcut, because it might replace a higher promise.
   const isOne = resolver !== 'last-write-wins' || outline.dots.length <= 2
   if (isOne && roundOf(outline.context) === 0 && holdsAllOf(outline, before)) return incoming
   const ours = decodeSiblings(before)

@@ -87,13 +87,13 @@ table('voter, repair has dropped an intent', {
   'a higher round → voted': [[...dropsIntent, vote(proposal(4, 9))], { ...voted, kept: [9] }]
 })
 
-// A lower host of the same round has built on that value, and so it covers the intent too.
+// A host with a lower id writes on top of that value in the intent's round, so its value also covers the intent.
 const lower = proposal(3, 9, idA, proposal(2, 8, idB))
 const afterLower = vote(proposal(3, 10, idA, lower))
 table('voter, a lower value of the same round covers an intent', {
   'it asks for a vote → outvoted': [[promises, vote(lower)], { ...outvoted(3), kept: [7] }],
-  'repair brings it, and its host goes on → outvoted': [[promises, replicate(lower), afterLower], { ...outvoted(4), kept: [9] }],
-  'repair brings it, and a read asks → outvoted': [[promises, replicate(lower), confirm(3, 9)], outvoted(4)],
+  'after a repair, its host writes again → outvoted': [[promises, replicate(lower), afterLower], { ...outvoted(4), kept: [9] }],
+  'after a repair, a read tries to confirm it → outvoted': [[promises, replicate(lower), confirm(3, 9)], outvoted(4)],
   'repair had dropped the intent before → outvoted': [[...dropsIntent, replicate(lower), afterLower], outvoted(4)],
   'repair brings the intent from another owner → its promise holds here too': [
     [vote(lower), replicate(intent(3, 7)), afterLower],
