@@ -29,7 +29,7 @@ export interface WireRange {
  * 24: the stamps of a busy last-write-wins key rise in fine steps, and plain numbers can be incremented.
  * The replacement of a dead host overtakes other changes of the ring, and rows say what a successor waits for.
  * A transfer has further sources if a dead host gains the partition, or may have gained it.
- * The row of an identity that was superseded by a later one says so.
+ * The row of an identity that was superseded by a later one says so. Owners report the floors of all their classes.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 24 })
 
@@ -157,6 +157,9 @@ export const wireOfSuccessors = 24
 
 /** First version in which a transfer has further sources if a dead host gains the partition, or may have gained it. */
 export const wireOfDeadHeirs = 24
+
+/** First version in which a vnode answers `read-floors`. */
+export const wireOfFloorReports = 24
 
 /** First version in which every host that removes an identity to make way for a later one marks its row as superseded. */
 export const wireOfSupersededRows = 24

@@ -191,6 +191,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
       return state.repair.receive(message, context)
     case 'strip':
     case 'read-purges':
+    case 'read-floors':
     case 'guard-floor':
     case 'prepare-floor':
     case 'raise-floor':

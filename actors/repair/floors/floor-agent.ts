@@ -1,7 +1,7 @@
 import { refTo, type Ref } from '../../../bus/bus.ts'
-import type { Floor } from '../../../model/deletes/floor.ts'
 import { type HoldCause, Holds, type Obstacle } from '../../../model/deletes/hold.ts'
 import { fault } from '../../../model/fault.ts'
+import { wireOfAll, wireOfFloorReports } from '../../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
 import { type BucketTable, keyClassesOf, resizesOf } from '../../ring/bucket-table.ts'
@@ -46,18 +46,16 @@ interface Led {
   renewed: number | undefined
 }
 
-/** When the owners of keys change, a round is run for every class, so that the new owners get the floors too. */
-interface Renewal {
-  readonly changes: number
-  readonly inherited: Floor
-}
-
 /** The rounds of one partition, one for each class that needs it. They follow each other without a pause. */
 interface Attempt {
   /** The classes that have not had their round. */
   classes: readonly number[]
   readonly withTombstones: readonly number[]
-  readonly renewal: Renewal | undefined
+  /**
+   * When the owners of keys change, a round is run for every class, so that the new owners get the floors too. In such a renewal,
+   * this is the value of `AgentState.changes` at its start.
+   */
+  readonly renews: number | undefined
   purged: number
   /** Why the first round that failed did so; '' if none has. */
   why: string
@@ -179,9 +177,10 @@ function takeRing(state: AgentState, { view, table }: RingNews, context: AgentCo
   state.view = view
 }
 
-/** Changes whenever keys may get other owners. */
+/** Changes whenever keys may get other owners, and when the last host that cannot report its floors has been upgraded. */
 function ownershipOf(view: RingView, table: BucketTable): string {
-  return `${epochOfAll(view)} ${classesHash(keyClassesOf(table, view.replicas))}`
+  const allReport = wireOfAll(hostsOfAll(view)) >= wireOfFloorReports
+  return `${epochOfAll(view)} ${classesHash(keyClassesOf(table, view.replicas))} ${allReport}`
 }
 
 function classesOf(state: AgentState, view: RingView): KeyClasses {
@@ -260,8 +259,8 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
   led.tombstones = reply.tombstones
   led.deleted = reply.waiting ?? led.deleted
   led.dueMs = context.now() + led.pauseMs
-  const renewal = renewalOf(state, view, led, reply.joined)
-  const classes = renewal === undefined ? reply.classes : classesIn(classesOf(state, view))
+  const renews = isRenewalDue(state, view, led) ? state.changes : undefined
+  const classes = renews === undefined ? reply.classes : classesIn(classesOf(state, view))
   if (classes.length === 0) {
     led.why = ''
     return hold(state, reply.partition, undefined, context)
@@ -271,17 +270,13 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
     led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
     return hold(state, reply.partition, instabilityOf(view), context)
   }
-  state.waiting.set(reply.partition, { classes, withTombstones: reply.classes, renewal, purged: 0, why: '', obstacle: undefined })
+  state.waiting.set(reply.partition, { classes, withTombstones: reply.classes, renews, purged: 0, why: '', obstacle: undefined })
   startRounds(state, context)
 }
 
-/**
- * Returns the renewal that is due, if any. A partition without floors needs none, and neither does a cluster with only one host.
- * A renewal is postponed while n is changing, because the new owners do not have all records yet.
- */
-function renewalOf({ changes, table }: AgentState, view: RingView, led: Led, joined: Floor): Renewal | undefined {
-  if (joined.length === 0 || hostsOfAll(view).length === 1) led.renewed = changes
-  return led.renewed !== changes && resizesOf(table) === '' ? { changes, inherited: joined } : undefined
+/** A single host needs no renewal. One is postponed while n is changing, because the new owners do not have all records yet. */
+function isRenewalDue({ changes, table }: AgentState, view: RingView, led: Led): boolean {
+  return led.renewed !== changes && hostsOfAll(view).length > 1 && resizesOf(table) === ''
 }
 
 function startRounds(state: AgentState, context: AgentContext): void {
@@ -310,18 +305,16 @@ function startChecks(state: AgentState, view: RingView, context: AgentContext): 
   while (state.rounds.size < roundsMax) {
     const part = state.check.begin(state.nextRound)
     if (part === undefined) return
-    startRound(
-      state,
-      { partition: part.partition, n: part.n, view, checked: context.resources.epochs?.unsettled, inherited: [] },
-      context
-    )
+    const checked = context.resources.epochs?.unsettled
+    startRound(state, { partition: part.partition, n: part.n, view, checked, renews: false, hasTombstones: false }, context)
   }
 }
 
 function startNextRound(state: AgentState, view: RingView, partition: number, attempt: Attempt, context: AgentContext): void {
   const [n, ...rest] = attempt.classes
   attempt.classes = rest
-  startRound(state, { partition, n: n!, view, checked: undefined, inherited: attempt.renewal?.inherited ?? [] }, context)
+  const [renews, hasTombstones] = [attempt.renews !== undefined, attempt.withTombstones.includes(n!)]
+  startRound(state, { partition, n: n!, view, checked: undefined, renews, hasTombstones }, context)
 }
 
 function startRound(state: AgentState, subject: Omit<RoundSubject, 'classes'>, context: AgentContext): void {
@@ -331,7 +324,7 @@ function startRound(state: AgentState, subject: Omit<RoundSubject, 'classes'>, c
   round.start(end => (end.obstacle?.cause === 'ring_changing' ? state.abandoned.set(id, end) : settle(state, id, end, context)))
 }
 
-function settle(state: AgentState, id: number, { why, obstacle, purged }: RoundEnd, context: AgentContext): void {
+function settle(state: AgentState, id: number, { why, obstacle, isProved, purged }: RoundEnd, context: AgentContext): void {
   const { partition, n, checked } = state.rounds.get(id)!.subject
   state.rounds.delete(id)
   state.abandoned.delete(id)
@@ -342,8 +335,8 @@ function settle(state: AgentState, id: number, { why, obstacle, purged }: RoundE
     if (state.check.takeEarlyRetry()) context.after(checkAgainMs, { kind: 'check-again' })
     return startRounds(state, context)
   }
-  if (why === '') state.proved.add()
-  else context.log.debug({ partition, n, why }, 'the tombstones of the partition cannot be purged yet')
+  if (isProved) state.proved.add()
+  if (why !== '') context.log.debug({ partition, n, why }, 'the tombstones of the partition cannot be purged yet')
   const led = state.led.get(partition)
   if (led?.attempt !== undefined) {
     const { attempt } = led
@@ -354,8 +347,8 @@ function settle(state: AgentState, id: number, { why, obstacle, purged }: RoundE
     if (why !== '') attempt.classes = attempt.classes.filter(each => attempt.withTombstones.includes(each))
     if (attempt.classes.length > 0 && view !== undefined && isStable(view))
       return startNextRound(state, view, partition, attempt, context)
-    const isRenewed = attempt.renewal !== undefined && attempt.why === '' && attempt.classes.length === 0
-    if (isRenewed) led.renewed = attempt.renewal.changes
+    const isRenewed = attempt.renews !== undefined && attempt.why === '' && attempt.classes.length === 0
+    if (isRenewed) led.renewed = attempt.renews
     const { pauseMsMax, roundMs } = periodsOf(context.resources).floors
     led.attempt = undefined
     led.why = attempt.why

@@ -8,7 +8,7 @@ import { probeKeyOf } from '../../../model/probe-key.ts'
 import { joinPurges, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, descends, join, type VersionVector } from '../../../model/versions/version-vector.ts'
-import { wireOfAll, wireOfErasure } from '../../../model/wire-version.ts'
+import { wireOfAll, wireOfErasure, wireOfFloorReports } from '../../../model/wire-version.ts'
 import { reached } from '../../../model/rare-branches.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -23,7 +23,7 @@ import { type Request, type Silence, type Steps, Task, type Waiter } from '../wa
 import { workKeeperOf, type WorkReply } from '../work/work-protocol.ts'
 import type { TreeRoot } from '../../vnode/repair/merkle-protocol.ts'
 
-type Phase = 'before' | 'guard' | 'prepare' | 'roots' | 'snapshot' | 'compare' | 'raise' | 'sweep' | 'flush'
+type Phase = 'inherit' | 'before' | 'guard' | 'prepare' | 'roots' | 'snapshot' | 'compare' | 'raise' | 'sweep' | 'flush'
 type Prepared = Extract<VnodeReply, { kind: 'floor-prepared' }>
 type RoundContext = Context<never, SystemResources>
 
@@ -35,8 +35,10 @@ export interface RoundSubject {
   readonly classes: KeyClasses
   /** The vnode ids of a check; undefined in a round for a floor. */
   readonly checked: readonly number[] | undefined
-  /** In a renewal, the floors that earlier rounds have proved for any class. The new floor includes them. */
-  readonly inherited: VersionVector
+  /** Whether the round is part of a renewal. The new floor then includes those that any owner keeps for any class. */
+  readonly renews: boolean
+  /** If the class has no tombstones and there is no floor to renew, the round has nothing to do. */
+  readonly hasTombstones: boolean
 }
 
 /** The outcome of a round. */
@@ -45,6 +47,8 @@ export interface RoundEnd {
   readonly why: string
   /** The same as data; undefined if it completed. */
   readonly obstacle: Obstacle | undefined
+  /** Whether all owners keep the floor of this round. */
+  readonly isProved: boolean
   readonly purged: number
 }
 
@@ -77,6 +81,7 @@ const unexpected: Stop = [{ cause: 'refused', detail: 'unexpected reply' }, 'une
 /**
  * One attempt to prove a floor for one class of keys in one partition, and to purge what it covers.
  *
+ *     inherit   only in a renewal, the owners of all classes: report their floors
  *     before    all owners: report the counters that they have seen
  *     guard     all hosts: no hints for the partition, no records unless owned; reports minting ids and counters
  *     prepare   all owners: start tracking changes
@@ -103,6 +108,7 @@ export class FloorRound {
   #phase: Phase = 'before'
   /** The context of the probe that a check writes. It lacks an id that has lost a write. */
   #seenByProbe: VersionVector = []
+  #isProved = false
   #purged = 0
 
   constructor(subject: RoundSubject, waiter: Waiter<VnodeReply>, context: RoundContext) {
@@ -120,7 +126,12 @@ export class FloorRound {
   start(ended: (end: RoundEnd) => void): void {
     const { checked } = this.subject
     this.#task.run(checked === undefined ? this.#stepsOfFloor() : this.#stepsOfCheck(checked), stop =>
-      ended({ why: stop === undefined ? '' : `${this.#phase}: ${stop[1]}`, obstacle: stop?.[0], purged: this.#purged })
+      ended({
+        why: stop === undefined ? '' : `${this.#phase}: ${stop[1]}`,
+        obstacle: stop?.[0],
+        isProved: this.#isProved,
+        purged: this.#purged
+      })
     )
   }
 
@@ -132,17 +143,20 @@ export class FloorRound {
   }
 
   *#stepsOfFloor(): Steps {
+    const inherited = this.subject.renews ? yield* this.#inherit() : []
+    if (inherited.length === 0 && !this.subject.hasTombstones) return
     const before = yield* this.#readRoots('before')
     const { minting } = yield* this.#guard()
-    const prepared = yield* this.#prepare(before, minting)
+    const prepared = yield* this.#prepare(before, minting, inherited)
     const { roots, unsettled } = yield* this.#compareOwners()
     const witnesses = prepared.map(
       ({ floor }, at): FloorWitness => ({ floor, seen: roots[at]!.seen, seenBefore: before[at]!.seen })
     )
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
-    const floor = join(provenFloor(witnesses, [...minting, ...unsettled]), this.subject.inherited)
+    const floor = join(provenFloor(witnesses, [...minting, ...unsettled]), inherited)
     if (prepared.some(kept => liftsOverUnsettled(floor, kept.floor, unsettled))) this.#task.stop(differ)
     yield* this.#raise(floor, prepared)
+    this.#isProved = true
     this.#purged = yield* this.#sweep(floor)
   }
 
@@ -153,6 +167,16 @@ export class FloorRound {
     yield* this.#flush()
     if (counterOf(this.#seenByProbe, ownId) === 0)
       this.#task.stop(refusalBy(this.#context.host, 'it lost a write during the check'))
+  }
+
+  /** The leader may have no floor although others do, for example if its datacenter is new or has lost its disks. */
+  *#inherit(): Steps<VersionVector> {
+    const owners = this.#ownersOfAnyClass().filter(
+      host => host.name === this.#context.host || wireOfAll([host]) >= wireOfFloorReports
+    )
+    const replies = yield* this.#ask('inherit', owners, replyTo => ({ kind: 'read-floors', replyTo }))
+    if (!replies.every(reply => reply.kind === 'floors')) return this.#task.stop(unexpected)
+    return replies.reduce<VersionVector>((all, { joined }) => join(all, joined), [])
   }
 
   *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {
@@ -205,12 +229,16 @@ export class FloorRound {
 
   /** Whether the host owns no class of keys. It may then have records that no owner has. */
   #ownsNothing(host: string): boolean {
-    const { partition, view, classes } = this.subject
-    return !ownersOfAll(view, partition, Math.max(...classesIn(classes))).some(({ name }) => name === host)
+    return !this.#ownersOfAnyClass().some(({ name }) => name === host)
   }
 
-  *#prepare(before: readonly TreeRoot[], minting: readonly number[]): Steps<readonly Prepared[]> {
-    const { n, inherited } = this.subject
+  #ownersOfAnyClass(): readonly HostView[] {
+    const { partition, view, classes } = this.subject
+    return ownersOfAll(view, partition, Math.max(...classesIn(classes)))
+  }
+
+  *#prepare(before: readonly TreeRoot[], minting: readonly number[], inherited: VersionVector): Steps<readonly Prepared[]> {
+    const { n } = this.subject
     // A client's context may have any counter, so only `minting` keeps the bound below the dots that are still to come.
     const bound = provenFloor(
       before.map(({ seen }) => ({ floor: inherited, seen, seenBefore: seen })),

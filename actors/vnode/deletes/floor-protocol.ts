@@ -59,6 +59,8 @@ export type FloorMessage =
     }
   /** Sent by a restore to hosts of wire version 12. The reply is `purges`. */
   | { readonly kind: 'read-purges'; readonly key: Key; readonly replyTo: Ref<FloorReply | Settlement> }
+  /** Sent to hosts of wire version 24. The reply is `floors`. */
+  | { readonly kind: 'read-floors'; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether this vnode keeps hints or records of `strays`, and under which ids it mints. The reply is `floor-guarded`. */
   | { readonly kind: 'guard-floor'; readonly strays?: BucketChoice | undefined; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Starts tracking changes, because a floor may follow. The reply is `floor-prepared`. */
@@ -111,6 +113,8 @@ export type FloorReply =
   | { readonly kind: 'obsolete'; readonly floor: VersionVector }
   /** The key's floor, and what purged tombstones of its bucket had covered. */
   | { readonly kind: 'purges'; readonly floor: VersionVector; readonly purged: VersionVector }
+  /** The join of the floors of all classes; empty if there are none. */
+  | { readonly kind: 'floors'; readonly joined: VersionVector }
   | { readonly kind: 'receipts'; readonly receipts: readonly CutReceipt[] }
   /** Classes that have tombstones, as far as the vnode knows. */
   | {
@@ -121,8 +125,6 @@ export type FloorReply =
       readonly tombstones: number
       /** Number of deleted keys that wait for their purge; undefined while the partition is being counted. */
       readonly waiting?: number | undefined
-      /** The join of the floors of all classes; empty if there are none. */
-      readonly joined: VersionVector
     }
   /**
    * `ids` lists the ids that mint here. Each has the counter up to which everything it minted is still held or was handed over.

@@ -123,11 +123,6 @@ export class VnodeFloors {
     return floor === undefined || theirs === undefined ? (floor ?? theirs) : join(floor, theirs)
   }
 
-  /** The join of the floors of all classes. */
-  get joined(): Floor {
-    return this.#kept.reduce<Floor>((all, { vector }) => join(all, vector), [])
-  }
-
   /** Whether a floor applies to any of these buckets. */
   appliesTo(buckets: BucketChoice): boolean {
     return this.#kept.some(({ classes, n }) => overlap(bucketsOfClass(classes, n), buckets))
@@ -264,6 +259,10 @@ export class VnodeFloors {
       case 'read-purges': {
         const purged = purgedIn(this.#purges, bucketOf(message.key))
         return context.send(message.replyTo, { kind: 'purges', floor: this.vectorFor(message.key) ?? [], purged })
+      }
+      case 'read-floors': {
+        const joined = this.#kept.reduce<Floor>((all, { vector }) => join(all, vector), [])
+        return context.send(message.replyTo, { kind: 'floors', joined })
       }
       case 'guard-floor':
         return context.send(message.replyTo, this.#guard(message.strays, context))

@@ -132,7 +132,6 @@ export class VnodeSweeper {
           ? []
           : [...wanted].sort((a, b) => a - b),
       tombstones: this.#tombstones,
-      joined: this.#floors.joined,
       waiting:
         wanted.size === 0 && this.#left !== undefined ? 0 : context.resources.store.summary(this.#partition)?.total('tombstones')
     })

@@ -25,6 +25,8 @@ type Given = { readonly [P in Phase]?: Readonly<Record<string, object | 'silent'
   /** Whether each reply arrives again as a refusal. */
   readonly repeats?: true
   readonly showsBound?: true
+  /** Whether the round is a renewal of a class without tombstones. */
+  readonly renews?: true
 }
 
 /** What a case leaves out must not happen. */
@@ -43,6 +45,7 @@ const root: TreeRoot = { n: 3, depth: 1, keys: 4, high: 1, low: 2, seen: [id, 9]
 const roots: VnodeReply = { kind: 'roots', partition: 0, classes: classesHash(classes), trees: [root], corrupt: 0 }
 const stored: VnodeReply = { kind: 'stored', durability: 'flushed' }
 const usual: Readonly<Record<Phase, VnodeReply>> = {
+  inherit: { kind: 'floors', joined: [] },
   before: roots,
   guard: { kind: 'floor-guarded', partition: 0, hints: false, records: false, ids: [ownId, 1] },
   prepare: { kind: 'floor-prepared', partition: 0, token: 't', floor: [] },
@@ -62,7 +65,15 @@ function outcomeOf(given: Given): Outcome {
   const context = { host: 'h1', correlation: 0, send, replyRef, signal() {}, after() {}, cancel() {} }
   const waiter = new Waiter<VnodeReply>(context as never)
   const round = new FloorRound(
-    { partition: 0, n: 3, view, classes, checked: given.checked, inherited: [] },
+    {
+      partition: 0,
+      n: 3,
+      view,
+      classes,
+      checked: given.checked,
+      renews: given.renews === true,
+      hasTombstones: given.renews !== true
+    },
     waiter,
     context as never
   )
@@ -96,6 +107,12 @@ function table(subject: string, cases: Readonly<Record<string, readonly [Given, 
 const purgesTo = (counter: number): Outcome => ({ raised: [id, counter], sweeps: true })
 const failed = { kind: 'failed', fault: fault('unavailable', 'refused') } as const
 const tree = (change: Partial<TreeRoot>) => ({ trees: [{ ...root, ...change }] })
+
+table('renewal', {
+  'no owner has a floor → none is raised': [{ renews: true }, {}],
+  'only another owner has a floor → all get it': [{ renews: true, inherit: { h3: { joined: [id, 12] } } }, purgesTo(12)],
+  'an owner is silent → the round waits': [{ renews: true, inherit: { h3: 'silent' } }, { waitsIn: 'inherit' }]
+})
 
 table('guard', {
   'no obstacle → a floor over all that the owners have seen': [{}, purgesTo(9)],
