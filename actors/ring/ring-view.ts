@@ -168,9 +168,10 @@ export function ownersOf({ hosts, owners }: Pick<RingView, 'hosts' | 'owners'>, 
     .filter(host => host !== undefined)
 }
 
-/** The ring of one datacenter, which may be this host's own. */
-export function ringIn(view: RingView, dc: string): Pick<RingView, 'hosts' | 'owners'> {
-  return view.others?.find(other => other.dc === dc) ?? view
+/** The other owners of a partition in the datacenter of `host`, which need not be that of the view. */
+export function ownersBeside(view: RingView, host: HostView, partition: number, n: number): readonly HostView[] {
+  const ring = view.others?.find(({ dc }) => dc === host.dc) ?? view
+  return ownersOf(ring, partition, n).filter(({ uid }) => uid !== host.uid)
 }
 
 /** Whether the current ring change is about this host. */

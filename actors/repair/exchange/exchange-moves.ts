@@ -3,13 +3,13 @@ import { nameOf, type Side } from '../../../model/repair/comparison.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
-import { type HostView, isReachable, ownersOf, ringIn, type RingView } from '../../ring/ring-view.ts'
+import type { RingView } from '../../ring/ring-view.ts'
 import type { Steps } from '../waiter.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
-import type { ExchangeFigures, NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
+import type { ExchangeFigures, NodesAsk, RecordsOf } from './exchange-protocol.ts'
 import { answersByName } from './exchange-shares.ts'
+import { dropObsolete } from './obsolete-records.ts'
 import type { OpenTree } from './open-tree.ts'
-import type { VnodeRequest } from './vnode-requests.ts'
 
 /** The window that a request means. A peer of 0.4.0 has none. */
 export interface InWindow {
@@ -136,7 +136,9 @@ export class ExchangeMoves {
     asksBack = false
   ): Steps<readonly NodesAsk[] | undefined> {
     if (records.length === 0) return undefined
-    const reply = yield* this.#messenger.ask(side, { kind: 'push-records', records, ...(asksBack && { asksBack }) })
+    const [sender, receiver] = [this.#messenger.hosts[otherOf(side)], this.#messenger.hosts[side]]
+    const options = { ...(asksBack && { asksBack }), ...(sender.dc !== receiver.dc && { isAcross: true }) }
+    const reply = yield* this.#messenger.ask(side, { kind: 'push-records', records, ...options })
     if (reply.kind !== 'records-pushed') throw new Error(`unexpected reply to push-records: ${reply.kind}`)
     this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
     if (reply.isFull === true) this.#full.add(side)
@@ -144,30 +146,8 @@ export class ExchangeMoves {
     this.#figures.failed += reply.failed
     this.#figures.purged += reply.obsolete.length
     if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')
-    yield* this.#messenger.askVnodes(this.#stripsOf(otherOf(side), records, reply.obsolete))
+    yield* dropObsolete(this.#messenger, this.#view, { sender, receiver, records }, reply.obsolete)
     return reply.richer
-  }
-
-  /** The other side has purged some of the records that `sender` has sent, so their holders drop whatever its floor covers. */
-  #stripsOf(sender: Side, records: readonly RecordsOf[], obsolete: readonly ObsoleteKey[]): VnodeRequest[] {
-    if (obsolete.length === 0) return []
-    const sent = new Map(records.flatMap(({ n, pairs }) => pairs.map(([key, siblings]) => [key, { n, siblings }] as const)))
-    return obsolete.flatMap(([partition, key, floor]) => {
-      const { n, siblings } = sent.get(key)!
-      const digest = digestOf(siblings)
-      return this.#holdersOf(sender, partition, n).map(
-        (host): VnodeRequest => ({ host, partition, message: replyTo => ({ kind: 'strip', key, floor, digest, replyTo }) })
-      )
-    })
-  }
-
-  /** Between datacenters, one host stands for all owners of its own. The others would only copy a dropped record back to it. */
-  #holdersOf(side: Side, partition: number, n: number): HostView[] {
-    const { hosts } = this.#messenger
-    const host = hosts[side]
-    if (hosts.self.dc === hosts.peer.dc) return [host]
-    const owners = ownersOf(ringIn(this.#view, host.dc), partition, n)
-    return [host, ...owners.filter(owner => owner.uid !== host.uid && isReachable(owner))]
   }
 }
 

@@ -112,6 +112,8 @@ export type ExchangeMessage =
       readonly records: readonly RecordsOf[]
       /** Whether to return the keys for which the responder has more. */
       readonly asksBack?: boolean | undefined
+      /** Whether the records come from another datacenter. Earlier releases ignore it. */
+      readonly isAcross?: boolean | undefined
       readonly replyTo: Ref<ExchangeReply>
     }
 

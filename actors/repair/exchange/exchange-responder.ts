@@ -16,9 +16,10 @@ import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } f
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { type Steps, Task, Waiter, type Wake } from '../waiter.ts'
-import type { ExchangeMessage, ExchangeReply } from './exchange-protocol.ts'
+import type { ExchangeMessage, ExchangeReply, RecordsOf } from './exchange-protocol.ts'
 import { compareAsks, fetchAsks, mergeAsks, mergedOf, recordsOf, richerOf, sizeOfMessage } from './exchange-records.ts'
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
+import { neededBeside, underSendersFloor } from './lost-records.ts'
 import { askVnodes, type VnodeReplies, type VnodeRequest } from './vnode-requests.ts'
 
 type ResponderMessage = ExchangeMessage | RingNews | VnodeReply | Wake | RenewRing
@@ -267,11 +268,21 @@ function* fetchPage(
 }
 
 function* pushRecords(
-  { records, asksBack }: Asked<'push-records'>,
-  { task, state, self, context }: Serving
+  { records, asksBack, isAcross }: Asked<'push-records'>,
+  { task, state, view, self, context }: Serving
 ): Steps<ExchangeReply> {
   const terms = { inFlightMax: writesAtOnce, timeoutMs: recordsMs }
-  const merged = mergedOf(records, yield* askVnodes(task, mergeAsks(self, records, state.table, context.resources), terms))
+  const asksOf = (host: HostView, some: readonly RecordsOf[]) => mergeAsks(host, some, state.table, context.resources)
+  const merged = mergedOf(records, yield* askVnodes(task, asksOf(self, records), terms))
+  if (isAcross === true) {
+    const needs = yield* neededBeside(task, view, self, underSendersFloor(records, merged.obsolete), terms)
+    // A failure needs no report, since the next exchange finds the same difference.
+    yield* askVnodes(
+      task,
+      needs.flatMap(({ host, lost }) => asksOf(host, [lost])),
+      terms
+    )
+  }
   if (asksBack !== true) return { kind: 'records-pushed', ...merged }
   const compared = yield* askVnodes(task, compareAsks(self, records), terms)
   return { kind: 'records-pushed', ...merged, richer: richerOf(records, compared) }
