@@ -12,7 +12,7 @@ import { type Floor, type FloorAnswer, withoutPurged } from '../../model/deletes
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
-import { emptySiblings, merge, mergeBy, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { emptySiblings, hasVersion, merge, mergeBy, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { covers, emptyVector, join } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
@@ -23,6 +23,11 @@ type Replies = readonly (VnodeReply | undefined)[]
 
 export const askMs = 10_000
 
+const purgedInOtherDatacenter = fault(
+  'unavailable',
+  'the key has an old value that another datacenter has deleted: run the restore again once repair has removed that value'
+)
+
 /** The owners of one key, as a restore reads and writes them. Methods reject with a `StoreError` if too few answer. */
 export class KeyOwners {
   readonly key: Key
@@ -32,10 +37,15 @@ export class KeyOwners {
   readonly #partition: number
   readonly #set: ReplicaSet
   readonly #hosts: readonly HostView[]
+  readonly #ahead: readonly HostView[]
   /** What each of the hosts held at the last `read`. */
   #answers: readonly (FloorAnswer | undefined)[] = []
+  /** The same for the hosts in `#ahead`. */
+  #answersAhead: readonly FloorAnswer[] = []
 
-  constructor(core: StepCore, { view, table, defaults }: RingKeeperReply, key: Key) {
+  /** @param ahead the result of `ownersAhead` */
+  constructor(core: StepCore, { view, table, defaults }: RingKeeperReply, key: Key, ahead: readonly HostView[]) {
+    this.#ahead = ahead
     this.#core = core
     this.#view = view
     this.key = key
@@ -45,22 +55,28 @@ export class KeyOwners {
     this.#hosts = this.#set.replicas.map(({ host }) => host)
   }
 
-  /** The merged knowledge of all owners that answer. */
+  /** The merged knowledge of all owners in this datacenter that answer. */
   async read(): Promise<Siblings> {
-    const replies = await this.#ask(this.#hosts, { kind: 'read', key: this.key })
+    const message = { kind: 'read', key: this.key } as const
+    const [replies, repliesAhead] = await Promise.all([this.#ask(this.#hosts, message), this.#ask(this.#ahead, message)])
     if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'record')) throw tooFew(this.#hosts, replies)
-    this.#answers = replies.map(reply =>
-      reply?.kind === 'record' ? { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor } : undefined
-    )
+    this.#answers = replies.map(answerOf)
+    this.#answersAhead = repliesAhead.flatMap(reply => answerOf(reply) ?? [])
+    if (this.#answersAhead.length < this.#ahead.length) throw tooFew(this.#ahead, repliesAhead)
     const answers = this.#answers.filter(answer => answer !== undefined)
     const merged = answers.reduce((all, { siblings }) => mergeBy(this.properties.resolver, all, siblings), emptySiblings)
-    return withoutPurged(merged, answers)
+    const known = withoutPurged(merged, answers)
+    // Such a value would count as restored, and then be dropped.
+    const lasting = withoutPurged(known, [...answers, ...this.#answersAhead])
+    if (known.versions.some(version => !version.tombstone && !hasVersion(lasting, version)))
+      throw errorOf(purgedInOtherDatacenter)
+    return known
   }
 
   /** The versions that the floor of some owner would refuse, according to the last `read`. */
   refused({ versions }: Siblings): readonly Sibling[] {
     return versions.filter(({ vnode, counter }) =>
-      this.#answers.some(
+      [...this.#answers, ...this.#answersAhead].some(
         answer =>
           answer?.floor !== undefined && covers(answer.floor, vnode, counter) && !isSeen(answer.siblings.context, vnode, counter)
       )
@@ -95,8 +111,11 @@ export class KeyOwners {
   /** Whether tombstones of the key's bucket may have been purged in its partition. Call it after `read`. */
   async hasPurged(): Promise<boolean> {
     if (wireOfAll(this.#hosts) < wireOfRecovery) return this.#answers.some(answer => (answer?.floor?.length ?? 0) > 0)
-    const replies = await this.#ask(this.#hosts, { kind: 'read-purges', key: this.key })
-    if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'purges')) throw tooFew(this.#hosts, replies)
+    const hosts = [...this.#hosts, ...this.#ahead]
+    const replies = await this.#ask(hosts, { kind: 'read-purges', key: this.key })
+    const hasAnswered = (slot: number): boolean => replies[slot]?.kind === 'purges'
+    if (!isQuorum(this.#set, hasAnswered) || !this.#ahead.every((_, at) => hasAnswered(this.#hosts.length + at)))
+      throw tooFew(hosts, replies)
     return replies.some(reply => reply?.kind === 'purges' && reply.purged.length > 0)
   }
 
@@ -131,6 +150,10 @@ export class KeyOwners {
   #ask(hosts: readonly HostView[], message: WithoutReplyTo<VnodeMessage>): Promise<Replies> {
     return Promise.all(hosts.map(host => tryVnode(this.#core, host, this.#partition, message, askMs)))
   }
+}
+
+function answerOf(reply: VnodeReply | undefined): FloorAnswer | undefined {
+  return reply?.kind === 'record' ? { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor } : undefined
 }
 
 /**

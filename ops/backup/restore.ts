@@ -21,6 +21,7 @@ import { wireOfAll, wireOfCheckedChanges, wireOfParcels, wireOfRecovery } from '
 import { answered } from '../host-questions.ts'
 import { askVnode, changingHosts, tryVnode } from './backup.ts'
 import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
+import { ownersAhead } from './owners-ahead.ts'
 import { heldBuckets } from './receipts.ts'
 import { mergeRecord } from './record-merge.ts'
 import { mirrorRecord } from './record-mirror.ts'
@@ -68,15 +69,19 @@ export async function restoreRecords(
       isBareEnvelope(siblings, entryOf(table, bucketOf(key))?.properties ?? {}, core.wallMs())
     )
   )
+  const ahead = await ownersAheadOf(core, described, records)
   const offered = records.filter(
-    record => mayMerge(record) && !bare.has(record) && (!isMirror || hasValue(record.siblings, core.wallMs()))
+    record =>
+      mayMerge(record) && !bare.has(record) && !ahead.has(record) && (!isMirror || hasValue(record.siblings, core.wallMs()))
   )
   const restored = new Map<RestoreRecord, RestoredRecord>()
   if (wireOfAll(view.hosts) >= wireOfParcels)
     await Promise.all(parcelsOf(described, offered).map(parcel => restoreParcel(core, parcel, isDry, restored)))
   const restoreRecord = async (record: RestoreRecord): Promise<RestoredRecord> => {
-    const owners = new KeyOwners(core, described, record.key)
+    const owners = new KeyOwners(core, described, record.key, ahead.get(record) ?? [])
     if (!isMirror) return mergeRecord(core, owners, record, terms)
+    // A mirror reads a consistent key as a client does, which would not notice a value that another datacenter has purged.
+    if (ahead.has(record) && owners.properties.type === 'consistent') await owners.read()
     const wanted = bare.has(record) ? { ...record, siblings: emptySiblings } : record
     return mirrorRecord(core, owners, wanted, { isDry, mayMerge: mayMerge(record) })
   }
@@ -155,6 +160,7 @@ export async function historyOf(
 interface Parcel {
   readonly view: RingView
   readonly partition: number
+  readonly n: number
   readonly set: ReplicaSet
   readonly records: RestoreRecord[]
 }
@@ -166,12 +172,30 @@ function parcelsOf({ view, table, defaults }: RingKeeperReply, records: readonly
     const [partition, bucket] = [partitionOf(positionOf(record.key), view.partitions), bucketOf(record.key)]
     let parcel = parcels.get(`${partition}/${bucket}`)
     if (parcel === undefined) {
-      parcel = { view, partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
+      const properties = propertiesOf(table, bucket, defaults)
+      parcel = { view, partition, n: properties.n, set: ring.replicasOf(partition, properties), records: [] }
       parcels.set(`${partition}/${bucket}`, parcel)
     }
     parcel.records.push(record)
   }
   return [...parcels.values()]
+}
+
+/** The result of `ownersAhead` for each record that has such owners. */
+async function ownersAheadOf(
+  core: StepCore,
+  described: RingKeeperReply,
+  records: readonly RestoreRecord[]
+): Promise<ReadonlyMap<RestoreRecord, readonly HostView[]>> {
+  const ahead = new Map<RestoreRecord, readonly HostView[]>()
+  if ((described.view.others ?? []).length === 0) return ahead
+  await Promise.all(
+    parcelsOf(described, records).map(async ({ view, partition, n, records: alike }) => {
+      const hosts = await ownersAhead(core, view, { partition, n, key: alike[0]!.key })
+      if (hosts.length > 0) for (const record of alike) ahead.set(record, hosts)
+    })
+  )
+  return ahead
 }
 
 /**
