@@ -29,6 +29,8 @@ export interface DotClockOptions {
 
 /** Counters that a thread may use beyond the one that was saved last. */
 export const reservedCounters = 2 ** 25
+/** No run continues an epoch that has reached this counter. */
+export const resumedCounterMax = 2 ** 52
 /** The counter is saved many times within its reserve, since a save may be late or fail. */
 const countersPerSave = reservedCounters / 32
 
@@ -50,6 +52,8 @@ export class CountingDotClock implements DotClock {
   #countersUntilSave = countersPerSave
   /** Why the current epoch was abandoned, if it was. A loss outranks a move. */
   #abandoned: GapCause | undefined
+  /** The last id that was discarded, so that this is saved only once. */
+  #discarded: number | undefined
   #isRenewing = false
   /** When `renewIfIdle` first saw an id with gaps at this counter. */
   #idle: (Epoch & { readonly sinceMs: number }) | undefined
@@ -110,6 +114,12 @@ export class CountingDotClock implements DotClock {
   abandon(cause: GapCause): void {
     if (this.#abandoned !== 'lost') this.#abandoned = cause
     this.#renew()
+  }
+
+  discard(): void {
+    if (this.#discarded !== this.#vnode) this.#options.reserve?.({ vnode: this.#vnode, counter: resumedCounterMax })
+    this.#discarded = this.#vnode
+    this.abandon('lost')
   }
 
   recovered(): void {

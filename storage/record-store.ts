@@ -185,6 +185,8 @@ export interface DotClock {
   readonly hasNoGaps: boolean
   /** Something minted by this id may no longer be stored here. Requests a new id, which arrives in a later turn. */
   abandon(cause: GapCause): void
+  /** A forgotten run has used this id with higher counters. Abandons it, and keeps later runs from continuing it. */
+  discard(): void
   /** Writes work again. Requests a new id if the current one is not whole, and costs nothing otherwise. */
   recovered(): void
   /** Call regularly. An id with gaps holds up purges, and a thread that gets no writes never calls `recovered`. */

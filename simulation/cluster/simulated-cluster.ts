@@ -513,7 +513,7 @@ export class SimulatedCluster {
         machine.epochs++
         return identity.takeEpoch(thread)
       }
-      const dots = dotClockOf(take, store, clock)
+      const dots = dotClockOf(take, identity, store, clock)
       const settings = {
         ...memorySettings(this.#defaults(machine), this.pairBytesMax, false),
         keyListBytes: this.#options.keyListBytes,
@@ -552,10 +552,11 @@ const prefetchMsMax = 20
 /** Delay until an epoch is on disk, as with a real host's identity file. */
 const epochMs = 2
 
-function dotClockOf(take: () => Epoch, store: MemoryStore, clock: HostClock): CountingDotClock {
+function dotClockOf(take: () => Epoch, identity: HostIdentity, store: MemoryStore, clock: HostClock): CountingDotClock {
   return new CountingDotClock(take(), {
     failures: () => store.failures,
     now: () => clock.now(),
-    renew: given => void clock.after(epochMs, () => given(take()))
+    renew: given => void clock.after(epochMs, () => given(take())),
+    reserve: reached => void clock.after(epochMs, () => identity.reserve(reached))
   })
 }

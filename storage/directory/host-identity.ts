@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { epochOf, fallbackEpochs, uidOf, vnodeIdOf } from '../../model/versions/version-vector.ts'
-import { type Epoch, reservedCounters } from '../dot-clock.ts'
+import { type Epoch, reservedCounters, resumedCounterMax } from '../dot-clock.ts'
 import { replaceFile } from './durable-file.ts'
 import { stateFile } from './state-files.ts'
 
@@ -83,7 +83,6 @@ const firstCounters = 2 ** 20
 const countersPerMs = 2 ** 15
 /** It also skips a random number below this, in case the clock went back as well. That is two seconds of the clock. */
 const skippedCounters = 2 ** 26
-const resumedCounterMax = 2 ** 52
 /** Epochs kept for each thread. Once settled, they last for as many crashes in a row. */
 const keptEpochsMax = 16
 /** An epoch is settled only this many runs after its last use, when no message of that run is in flight any more. */

@@ -74,6 +74,21 @@ void t.test(
   }
 )
 
+void t.test(
+  'host identity: an epoch is discarded, and the host crashes → it is not continued, although another would be',
+  async t => {
+    for (const isDiscarded of [false, true]) {
+      let file: IdentityFile | undefined
+      const open = () => new HostIdentity(file, saved => (file = saved), terms({ peers: 'none' }))
+      const one = open()
+      const options: DotClockOptions = { failures: () => 0, now: () => 0, renew() {}, reserve: reached => one.reserve(reached) }
+      const dots = new CountingDotClock(one.takeEpoch(0), options)
+      if (isDiscarded) dots.discard()
+      t.equal(open().takeEpoch(0).resumable?.vnode, isDiscarded ? undefined : dots.vnode)
+    }
+  }
+)
+
 void t.test('host identity: a file of an earlier release → its uid and epochs are kept', async t => {
   const directory = newDirectory(t)
   const file = { version: 1, uid: 7, cluster: 'c', name: 'h', generation: 3, clean: true, nextEpoch: 2 }

@@ -149,7 +149,7 @@ export class Decision implements Proposer {
       this.#basis = record ?? noRecord
       // A record from a run that the directory has forgotten can cover the next dots. No owner could store those, so take a new id.
       const { dots } = context.resources
-      if (counterSeen(this.#known.context, dots.vnode) > dots.counter) dots.abandon('lost')
+      if (counterSeen(this.#known.context, dots.vnode) > dots.counter) dots.discard()
     } catch (error) {
       if (!(error instanceof CorruptRecord)) throw error
       // The vnode will read it again, and have it repaired.

@@ -123,7 +123,7 @@ interface VnodeOwn
 
 export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'use' | 'readCache'>> {
   /** For the ballots of consistent buckets, to give up an id, and to continue an earlier one once the ring allows that. */
-  readonly dots: DotSource & Pick<DotClock, 'resume' | 'abandon'>
+  readonly dots: DotSource & Pick<DotClock, 'resume' | 'discard'>
 }
 
 export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>

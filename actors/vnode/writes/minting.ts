@@ -219,7 +219,7 @@ function recordAfter(
   if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
     // A client can forge a context, but not a version. This one is from a run that the directory has forgotten.
     if (!local.versions.some(version => version.vnode === vnode && version.counter >= counter)) return unknownDots
-    context.resources.dots.abandon('lost')
+    context.resources.dots.discard()
     return forgottenDots
   }
   if (message.renews !== undefined)
