@@ -3,7 +3,7 @@ import { assert } from '../../../model/assertion.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { type FloorAnswer, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
 import { isHintKey, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
-import { bucketOf } from '../../../model/key.ts'
+import { bucketOf, keyBytesOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings, keptBy, mergeBy } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -42,7 +42,7 @@ const nothing = new Uint8Array(0)
  * Repairs damaged records. It asks all other owners for the key, merges their replies, and sends the result to the vnode. There
  * is one repairer per data thread. A quorum would not be enough: this replica may have completed the quorum of a write together
  * with any one of the others. If there is no other owner, the damaged record is lost. If an owner is away, the repair is skipped,
- * and the vnode reports the key again later.
+ * and the vnode reports the key again later. Copies that are damaged too, or whose hosts have been given up, are left out.
  * @see docs/decisions/0008-corrupt-records.md
  */
 export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined, StoreResources> = {
@@ -127,26 +127,41 @@ function* stepsOfRepair(
   const owners = ownersOf(view, partition, properties.n)
   const target = isHint ? targetOfHint(key) : undefined
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
+  // The ring change that replaces or removes an owner waits for this repair, so the repair cannot wait for that owner.
+  const asked = others.filter(host => !host.isReplaced && !host.isRemoving)
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
-  if (owners.length === 0 || !others.every(isReachable)) return
+  if (owners.length === 0 || !asked.every(isReachable)) return
   const endMs = context.now() + attemptMs
   const read = (host: HostView): Request<VnodeMessage, VnodeReply> => ({
     to: refTo(vnodeAddressOf(host, partition)),
     message: replyTo => ({ kind: 'read', key: about, replyTo }),
-    onReply: reply => (reply.kind === 'record' ? undefined : task.abandon('no record')),
+    onReply: reply => (reply.kind === 'record' || isDamaged(reply) ? undefined : task.abandon('no record')),
     onSilence: () => task.abandon('no record')
   })
+  const replies = yield* task.askEach(asked.map(read), { budgetMs: attemptMs, withinMs: attemptMs })
+  const intact = replies.filter(reply => !isDamaged(reply))
+  const siblings = mergedRecordOf(intact, properties)
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
-  // record that cannot be copied.
-  const siblings = mergedRecordOf(yield* task.askEach(others.map(read), { budgetMs: attemptMs, withinMs: attemptMs }), properties)
+  // record that cannot be copied. But a copy that cannot be read now may be all that is left of the key.
+  if (siblings.length === 0 && intact.length < others.length) return
+  if (intact.length < others.length)
+    context.log.warn(
+      { partition, key: keyBytesOf(key).toString('base64url') },
+      'repairing a damaged record although another copy is damaged or lost too: its latest write may be missing'
+    )
   const to = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
   task.ask<VnodeMessage>({ to, message: replyTo => ({ kind: 'repair-record', key, siblings, replyTo }) }, { budgetMs: attemptMs })
   yield* task.replies(Math.max(0, endMs - context.now()))
 }
 
+/** That owner is waiting for a repair too, so its copy will not become readable before this one. */
+function isDamaged(reply: VnodeReply | undefined): boolean {
+  return reply?.kind === 'failed' && reply.fault.code === 'corrupt_record'
+}
+
 function mergedRecordOf(replies: readonly (VnodeReply | undefined)[], { resolver }: BucketProperties): Uint8Array {
   const answers = replies.map((reply): FloorAnswer => {
-    assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have sent theirs')
+    assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have answered')
     return { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor }
   })
   const known = answers.reduce((all, { siblings }) => mergeBy(resolver, all, siblings), emptySiblings)

@@ -1,6 +1,7 @@
 import t from 'tap'
-import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
+import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../../model/key.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { LostHostsRig } from '../membership/lost-hosts-rig.ts'
 import { servingCluster } from '../serving-cluster.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
 
@@ -55,6 +56,49 @@ t.test('I4: a record is damaged while another owner is down → an error until t
   cluster.start('h3')
   t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'repaired_records_total') === 1, 60_000, 100))
   t.same(client.values('h1', key, { level: 'all' }), ['v1'])
+})
+
+t.test('I4: a record is damaged on two hosts → both are repaired from the third; on all three → none is dropped', async t => {
+  const { cluster, client } = serving(6)
+  const [twice, thrice] = [keyOfText('b', 'twice'), keyOfText('b', 'thrice')]
+  for (const key of [twice, thrice]) t.equal(client.put('h1', key, 'v1', undefined, { level: 'all' })?.kind, 'written')
+  for (const name of ['h1', 'h2']) cluster.machine(name).disk.corrupt(partition(twice), twice)
+  for (const { disk } of cluster.machines) disk.corrupt(partition(thrice), thrice)
+  for (const key of [twice, thrice]) t.equal(client.values('h3', key), undefined)
+  cluster.clock.advance(30_000)
+  t.same(client.values('h3', twice, { level: 'all' }), ['v1'])
+  t.same([sumOf(cluster, 'repaired_records_total'), sumOf(cluster, 'lost_records_total')], [2, 0])
+  t.ok(cluster.machines.every(({ disk }) => disk.isCorrupt(partition(thrice), thrice)))
+  t.same(cluster.crashes, [])
+})
+
+t.test('I4: a record is damaged on one host, and another loses its disk → it is repaired, and that host rejoins', async t => {
+  const { cluster, client } = serving(7)
+  const key = keyOfText('b', 'k')
+  t.equal(client.put('h1', key, 'v1', undefined, { level: 'all' })?.kind, 'written')
+  cluster.machine('h2').disk.corrupt(partition(key), key)
+  cluster.kill('h1', false)
+  cluster.wipe('h1')
+  cluster.start('h1')
+  cluster.clock.advance(120_000)
+  t.same(client.values('h1', key, { level: 'all' }), ['v1'])
+  t.ok(areEqual(cluster.machines))
+  t.same(cluster.crashes, [])
+})
+
+t.test('I4: a record is damaged on one host, and another is dead → it is repaired, and the dead host can be removed', async t => {
+  const rig = new LostHostsRig(8, 4, { hasVotes: false })
+  const { disk } = rig.cluster.machine('h2')
+  const damaged = disk.partitions().flatMap(partition => {
+    const key = [...disk.pairs(partition)!.keys()].find(each => each > systemKeysEnd)
+    return key === undefined ? [] : { partition, key }
+  })
+  rig.lose('h1')
+  for (const { partition, key } of damaged) disk.corrupt(partition, key)
+  t.match(rig.removeAsTold('h3', 'h1'), /^removing/)
+  t.ok(rig.settles(180_000))
+  t.ok(sumOf(rig.cluster, 'repaired_records_total') > 0)
+  t.equal(sumOf(rig.cluster, 'lost_records_total'), 0)
 })
 
 t.test('I5: a record with five blind writes is damaged → the next write at that host replaces none of them', async t => {
