@@ -1,7 +1,7 @@
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { covers } from '../../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfFloorReports } from '../../../model/wire-version.ts'
-import { type HostView, isReachable, ownersBeside, type RingView } from '../../ring/ring-view.ts'
+import { type HostView, isReachableDirectly, ownersBeside, type RingView } from '../../ring/ring-view.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { Steps, Task } from '../waiter.ts'
 import type { ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
@@ -39,7 +39,7 @@ export function* neededBeside(
 ): Steps<Need[]> {
   const needs = records.flatMap(lost =>
     ownersBeside(view, self, lost.partition, lost.n)
-      .filter(host => isReachable(host) && wireOfAll([host]) >= wireOfFloorReports)
+      .filter(host => isReachableDirectly(host) && wireOfAll([host]) >= wireOfFloorReports)
       .map(host => ({ host, lost }))
   )
   const asks = needs.map(

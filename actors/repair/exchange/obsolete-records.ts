@@ -3,7 +3,7 @@ import type { Key } from '../../../model/key.ts'
 import { hasVersion } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { covers } from '../../../model/versions/version-vector.ts'
-import { type HostView, isReachable, ownersBeside, type RingView } from '../../ring/ring-view.ts'
+import { type HostView, isReachableDirectly, ownersBeside, type RingView } from '../../ring/ring-view.ts'
 import type { Steps } from '../waiter.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
 import type { ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
@@ -44,7 +44,7 @@ export function* dropObsolete(
     ...refused.map(record => stripOf(sender, record)),
     ...confirmed.flatMap(record =>
       ownersBeside(view, sender, record.partition, record.n)
-        .filter(isReachable)
+        .filter(isReachableDirectly)
         .map(owner => stripOf(owner, record))
     )
   ])
@@ -59,7 +59,7 @@ function* confirmedBeside(
 ): Steps<Refused[]> {
   const questions = refused
     .map(record => ({ record, owners: ownersBeside(view, receiver, record.partition, record.n) }))
-    .filter(({ owners }) => owners.every(isReachable))
+    .filter(({ owners }) => owners.every(isReachableDirectly))
   const replies = yield* messenger.askVnodes(
     questions.flatMap(({ record: { partition, key }, owners }) =>
       owners.map((host): VnodeRequest => ({ host, partition, message: replyTo => ({ kind: 'read', key, replyTo }) }))

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import { type Key, partitionOf, positionOf } from '../../../model/key.ts'
+import { fits } from '../../patterns.ts'
 import { BackupOperator, backupDirectory } from '../backup/backup-rig.ts'
 import { crashesOf } from '../repair/exchange-cluster.ts'
 import { type DatacentersRig, datacenters, keysNamed } from './datacenters-cluster.ts'
@@ -110,3 +111,18 @@ for (const [mode, options] of Object.entries({ '--as-new': { asNew: true }, '--m
     for (const host of ['h1', 'h4']) t.equal(countValues(rig, host, [...live, ...purged]), live.length + purged.length)
     t.same(crashesOf(rig.cluster), [])
   })
+
+t.test('the host that runs a restore cannot reach dc2, although its neighbours can → the restore succeeds', async t => {
+  const rig = await filled()
+  const { cluster } = rig
+  const [operator, directory] = [new BackupOperator(cluster, 'h1'), backupDirectory(t)]
+  const cut = await operator.backUp(directory)
+  purge(rig)
+  for (const near of ['h1', 'operator'])
+    for (const far of rig.namesOf('dc2')) {
+      cluster.network.cut(near, far)
+      cluster.network.cut(far, near)
+    }
+  rig.run(60_000)
+  fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: purged.length, failed: 0 })
+})
