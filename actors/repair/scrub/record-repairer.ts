@@ -1,11 +1,11 @@
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
-import { type FloorAnswer, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
+import { type FloorAnswer, withoutPurged, withoutPurgedDeletes } from '../../../model/deletes/floor.ts'
 import { isHintKey, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf, keyBytesOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { emptySiblings, keptBy, mergeBy } from '../../../model/versions/siblings.ts'
+import { emptySiblings, keptBy, mergeBy, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
@@ -14,7 +14,7 @@ import { ringLeaseMs, subscribeToRing } from '../../membership/ring-keeper-proto
 import { isOutdated, type RingNews } from '../../ring/ring-news.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
-import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { type Request, type Steps, Task, Waiter, type Wake } from '../waiter.ts'
 
 type RepairerMessage = RepairWanted | VnodeReply | RingNews | { readonly kind: 'renew' } | Wake
@@ -127,20 +127,29 @@ function* stepsOfRepair(
   const owners = ownersOf(view, partition, properties.n)
   const target = isHint ? targetOfHint(key) : undefined
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
-  // The ring change that replaces or removes an owner waits for this repair, so the repair cannot wait for that owner.
-  const asked = others.filter(host => !host.isReplaced && !host.isRemoving)
+  // The ring change that replaces or removes an owner waits for this repair, so the repair cannot wait for that owner. Its
+  // successor may have been started with an old copy of its directory, and still have the record.
+  const staying = others.filter(host => !host.isReplaced && !host.isRemoving)
+  const successors = view.hosts.filter(({ uid, name }) => name !== context.host && others.some(host => host.successor === uid))
+  const asked = [...staying, ...successors]
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !asked.every(isReachable)) return
   const endMs = context.now() + attemptMs
   const read = (host: HostView): Request<VnodeMessage, VnodeReply> => ({
     to: refTo(vnodeAddressOf(host, partition)),
-    message: replyTo => ({ kind: 'read', key: about, replyTo }),
+    message: replyTo =>
+      staying.includes(host)
+        ? { kind: 'read', key: about, replyTo }
+        : { kind: 'compare', key: about, digest: futureDigest, replyTo },
     onReply: reply => (reply.kind === 'record' || isDamaged(reply) ? undefined : task.abandon('no record')),
     onSilence: () => task.abandon('no record')
   })
   const replies = yield* task.askEach(asked.map(read), { budgetMs: attemptMs, withinMs: attemptMs })
-  const intact = replies.filter(reply => !isDamaged(reply))
-  const siblings = mergedRecordOf(intact, properties)
+  const intact = answersIn(replies.slice(0, staying.length))
+  // Only the floor of an intact owner can tell which values of an old copy were purged since.
+  const old = intact.length === 0 ? [] : answersIn(replies.slice(staying.length))
+  const unpurged = old.map(answer => withoutPurged(answer.siblings, [...intact, answer]))
+  const siblings = mergedRecordOf(intact, unpurged, properties)
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
   // record that cannot be copied. But a copy that cannot be read now may be all that is left of the key.
   if (siblings.length === 0 && intact.length < others.length) return
@@ -159,11 +168,21 @@ function isDamaged(reply: VnodeReply | undefined): boolean {
   return reply?.kind === 'failed' && reply.fault.code === 'corrupt_record'
 }
 
-function mergedRecordOf(replies: readonly (VnodeReply | undefined)[], { resolver }: BucketProperties): Uint8Array {
-  const answers = replies.map((reply): FloorAnswer => {
-    assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have answered')
-    return { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor }
-  })
-  const known = answers.reduce((all, { siblings }) => mergeBy(resolver, all, siblings), emptySiblings)
+function answersIn(replies: readonly (VnodeReply | undefined)[]): FloorAnswer[] {
+  return replies
+    .filter(reply => !isDamaged(reply))
+    .map(reply => {
+      assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have answered')
+      return { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor }
+    })
+}
+
+function mergedRecordOf(
+  answers: readonly FloorAnswer[],
+  further: readonly Siblings[],
+  { resolver }: BucketProperties
+): Uint8Array {
+  const records = [...answers.map(({ siblings }) => siblings), ...further.filter(({ versions }) => versions.length > 0)]
+  const known = records.reduce((all, siblings) => mergeBy(resolver, all, siblings), emptySiblings)
   return known === emptySiblings ? nothing : encodeSiblings(withoutPurgedDeletes(keptBy(resolver, known), answers))
 }

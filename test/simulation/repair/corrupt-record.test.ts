@@ -86,6 +86,33 @@ t.test('I4: a record is damaged on one host, and another loses its disk → it i
   t.same(cluster.crashes, [])
 })
 
+t.test('I5: the only intact copy of a write is on a host that rejoins from a snapshot → the repair uses it', async t => {
+  const { cluster, client } = serving(9)
+  const key = keyOfText('b', 'k')
+  client.setBucket('b', { type: 'consistent' })
+  client.put('h1', key, 'v1')
+  cluster.clock.advance(3_000)
+  cluster.stop('h3')
+  cluster.clock.advance(3_000)
+  t.equal(client.put('h1', key, 'v2', undefined, {}, { mode: 'set' })?.kind, 'written')
+  cluster.clock.advance(200)
+  const snapshot = cluster.backUp('h1')
+  cluster.clock.advance(90_000)
+  cluster.kill('h1', false)
+  cluster.machine('h2').disk.corrupt(partition(key), key)
+  cluster.restore('h1', snapshot)
+  cluster.start('h1')
+  cluster.clock.advance(8_000)
+  cluster.start('h3')
+  const seen = new Set<string>()
+  for (let reads = 0; reads < 120; reads++) {
+    cluster.clock.advance(500)
+    for (const value of client.values('h3', key) ?? []) seen.add(value)
+  }
+  t.same([...seen], ['v2'])
+  t.same(cluster.crashes, [])
+})
+
 t.test('I4: a record is damaged on one host, and another is dead → it is repaired, and the dead host can be removed', async t => {
   const rig = new LostHostsRig(8, 4, { hasVotes: false })
   const { disk } = rig.cluster.machine('h2')
