@@ -85,7 +85,7 @@ t.test('dense: many touches of unknown outcome on a key with counts → the chec
 })
 
 t.test('I32: the owner that erases has missed a touch → it finds the renewal at another, and keeps the value', async t => {
-  const { violations, branches } = runDenseSeed({ seed: 19, kind: 'plain' })
+  const { violations, branches } = runDenseSeed({ seed: 177, kind: 'plain' })
   t.strictSame([violations, 'the eraser finds a renewal' in branches], [[], true])
 })
 
