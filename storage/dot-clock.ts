@@ -52,7 +52,7 @@ export class CountingDotClock implements DotClock {
   #countersUntilSave = countersPerSave
   /** Why the current epoch was abandoned, if it was. A loss outranks a move. */
   #abandoned: GapCause | undefined
-  /** The last id that was discarded, so that this is saved only once. */
+  /** The last id that was discarded. Its counter has been saved for the last time. */
   #discarded: number | undefined
   #isRenewing = false
   /** When `renewIfIdle` first saw an id with gaps at this counter. */
@@ -80,7 +80,7 @@ export class CountingDotClock implements DotClock {
   next(): number {
     if (--this.#countersUntilSave === 0) {
       this.#countersUntilSave = countersPerSave
-      this.#options.reserve?.({ vnode: this.#vnode, counter: this.#counter })
+      if (this.#discarded !== this.#vnode) this.#options.reserve?.({ vnode: this.#vnode, counter: this.#counter })
     }
     return ++this.#counter
   }

@@ -84,6 +84,8 @@ void t.test(
       const options: DotClockOptions = { failures: () => 0, now: () => 0, renew() {}, reserve: reached => one.reserve(reached) }
       const dots = new CountingDotClock(one.takeEpoch(0), options)
       if (isDiscarded) dots.discard()
+      // Enough writes for a periodic save, while the new epoch has not arrived yet.
+      for (let minted = 0; minted < reservedCounters / 16; minted++) dots.next()
       t.equal(open().takeEpoch(0).resumable?.vnode, isDiscarded ? undefined : dots.vnode)
     }
   }
