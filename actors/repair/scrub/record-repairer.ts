@@ -153,13 +153,18 @@ function* stepsOfRepair(
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
   // record that cannot be copied. But a copy that cannot be read now may be all that is left of the key.
   if (siblings.length === 0 && intact.length < others.length) return
-  if (intact.length < others.length)
-    context.log.warn(
-      { partition, key: keyBytesOf(key).toString('base64url') },
-      'repairing a damaged record although another copy is damaged or lost too: its latest write may be missing'
-    )
   const to = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
-  task.ask<VnodeMessage>({ to, message: replyTo => ({ kind: 'repair-record', key, siblings, replyTo }) }, { budgetMs: attemptMs })
+  const onReply = ({ kind }: VnodeReply): void => {
+    if (kind === 'stored' && intact.length < others.length)
+      context.log.warn(
+        { partition, key: keyBytesOf(key).toString('base64url') },
+        'a damaged record was repaired although another of its copies was damaged or lost too, so its latest write may be missing'
+      )
+  }
+  task.ask<VnodeMessage>(
+    { to, message: replyTo => ({ kind: 'repair-record', key, siblings, replyTo }), onReply },
+    { budgetMs: attemptMs }
+  )
   yield* task.replies(Math.max(0, endMs - context.now()))
 }
 
