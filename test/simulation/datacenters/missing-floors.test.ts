@@ -112,6 +112,34 @@ for (const [mode, options] of Object.entries({ '--as-new': { asNew: true }, '--m
     t.same(crashesOf(rig.cluster), [])
   })
 
+t.test('I5: dc1 still holds values that dc2 has purged → a restore reports no success for keys that then vanish', async t => {
+  const rig = await filled()
+  const { cluster } = rig
+  const [operator, directory] = [new BackupOperator(cluster, 'h1'), backupDirectory(t)]
+  const cut = await operator.backUp(directory)
+  const disks = rig.namesOf('dc1').map(name => {
+    const { disk } = cluster.machine(name)
+    const writes = purged.map(key => ({ partition: partitionOfKey(key), key, record: disk.pairs(partitionOfKey(key))?.get(key) }))
+    return { name, disk, writes }
+  })
+  purge(rig)
+  loseFloors(rig)
+  // Repair cannot drop the old values while an owner in dc2 is down.
+  cluster.stop('h6')
+  for (const { name } of disks) cluster.stop(name)
+  for (const { name, disk, writes } of disks) {
+    disk.write(writes)
+    disk.flush()
+    cluster.start(name)
+  }
+  rig.run(30_000)
+  const { failed } = await operator.restore(directory, cut, { asNew: true })
+  cluster.start('h6')
+  rig.run(240_000)
+  t.ok(failed > 0)
+  t.equal(countValues(rig, 'h1', purged), purged.length - failed)
+})
+
 t.test('the host that runs a restore cannot reach dc2, although its neighbours can → the restore succeeds', async t => {
   const rig = await filled()
   const { cluster } = rig

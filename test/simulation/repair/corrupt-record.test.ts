@@ -113,6 +113,32 @@ t.test('I5: the only intact copy of a write is on a host that rejoins from a sna
   t.same(cluster.crashes, [])
 })
 
+t.test('I12: a host rejoins with a value that was purged since, while a record is repaired → that value stays away', async t => {
+  const { cluster, client } = servingCluster({ seed: 10, hosts: 3, partitions, isRepairing: true })
+  const key = keyOfText('b', 'k')
+  client.put('h1', key, 'purged', undefined, { level: 'all' })
+  cluster.clock.advance(3_000)
+  const snapshot = cluster.backUp('h1')
+  client.delete('h2', key)
+  const isPurged = (): boolean => cluster.machines.every(({ disk }) => disk.pairs(partition(key))?.has(key) !== true)
+  t.ok(cluster.simulation.runUntil(isPurged, 400_000, 1_000))
+  client.put('h3', key, 'new', undefined, { level: 'all' })
+  cluster.clock.advance(90_000)
+  cluster.kill('h1', false)
+  cluster.machine('h2').disk.corrupt(partition(key), key)
+  cluster.restore('h1', snapshot)
+  // Without h3, the rejoining host cannot drop its old value before the repair asks for it.
+  cluster.network.cut('h3', 'h1')
+  cluster.network.cut('h1', 'h3')
+  cluster.start('h1')
+  cluster.clock.advance(8_000)
+  client.values('h2', key)
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'repaired_records_total') === 1, 60_000, 100))
+  cluster.network.heal()
+  cluster.clock.advance(120_000)
+  t.same(client.values('h3', key, { level: 'all' }), ['new'])
+})
+
 t.test('I4: a record is damaged on one host, and another is dead → it is repaired, and the dead host can be removed', async t => {
   const rig = new LostHostsRig(8, 4, { hasVotes: false })
   const { disk } = rig.cluster.machine('h2')
