@@ -277,7 +277,7 @@ function plan(state: TransferState, context: TransferContext): void {
   enter(state, 'fetching')
   const runs = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
   for (const run of state.active.values()) {
-    if (keepsCopies && runs.some(({ partition }) => partition === run.partition)) continue
+    if (keepsCopies && !isLostSource(view, run.source) && runs.some(({ partition }) => partition === run.partition)) continue
     rest(run, context)
     state.active.delete(run.id)
   }

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { membersIn } from '../../../model/ring/datacenter.ts'
+import { LostHostsRig } from '../membership/lost-hosts-rig.ts'
 import { crashesOf } from '../repair/exchange-cluster.ts'
 import { areAllEqual, type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 
@@ -65,3 +66,20 @@ t.test('a datacenter is added to a cluster with data → its first host copies t
   t.ok(rig.until(() => areAllEqual(rig), 90_000))
   t.same(crashesOf(rig.cluster), [])
 })
+
+for (const fate of ['refilled', 'removed']) {
+  t.test(`a host is ${fate} while a new datacenter copies from it → the copy continues from another owner`, async t => {
+    const rig = new LostHostsRig(1, 4, { hasVotes: false, isRepairing: true })
+    const { cluster } = rig
+    const { name } = cluster.add({ dc: 'dc2' })
+    cluster.start(name)
+    t.ok(cluster.simulation.runUntil(() => (cluster.machine(name).saved?.members.length ?? 0) > 4, 30_000, 1))
+    cluster.kill('h2', false)
+    rig.run(fate === 'refilled' ? 200 : 20_000)
+    if (fate === 'refilled') rig.putBack('h2')
+    else rig.removeAsTold('h1', 'h2')
+    const isUp = (): boolean => rig.members(name).some(member => member.name === name && member.standing === 'up')
+    t.ok(cluster.simulation.runUntil(isUp, 120_000, 1_000))
+    t.same(rig.missing(name), [])
+  })
+}
