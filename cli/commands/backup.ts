@@ -179,7 +179,7 @@ async function checkCut(directory: BackupDirectory, { id }: Manifest, signal: Ab
 
 function figuresText({ done, partitions, unchanged, read, readBytes }: BackupFigures): string {
   const same = unchanged === 0 ? '' : `, ${unchanged} unchanged`
-  return `${done} of ${partitions} partitions${same}, ${read} records read, ${bytesText(readBytes)}`
+  return `${done} of ${partitions} partitions${same}, ${counted(read, 'record')} read, ${bytesText(readBytes)}`
 }
 
 async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, figures: BackupFigures): Promise<void> {

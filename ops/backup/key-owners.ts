@@ -25,7 +25,7 @@ export const askMs = 10_000
 
 const purgedInOtherDatacenter = fault(
   'unavailable',
-  'the key has an old value that another datacenter has deleted: make sure that all hosts are up, wait for repair to remove that value, and run the restore again'
+  'this datacenter still has a value that was deleted in another: make sure that all hosts are up, wait for repair to remove the value, and run the restore again'
 )
 
 /** The owners of one key, as a restore reads and writes them. Methods reject with a `StoreError` if too few answer. */
