@@ -80,6 +80,7 @@ export class GetOperation implements RequestInFlight {
   /** Set by `start`. */
   #peers!: PeerThreads
   #isOverdue = false
+  #hasMetDamage = false
 
   /** @param isUrgent see `startRead` */
   constructor(id: number, routed: RoutedRequest, consumer: GetConsumer, isUrgent: boolean, context: CoordinatorContext) {
@@ -114,8 +115,10 @@ export class GetOperation implements RequestInFlight {
 
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
     if (!this.#slots.is(slot, 'asked')) return
-    if (reply.kind !== 'same' && reply.kind !== 'record')
+    if (reply.kind !== 'same' && reply.kind !== 'record') {
+      this.#hasMetDamage ||= reply.kind === 'failed' && reply.fault.code === 'corrupt_record'
       return this.#lost(slot, reply.kind === 'failed' ? reply.fault.detail : reply.kind, state, context)
+    }
     if (reply.kind === 'record') {
       if (reply.floor !== undefined) (this.#floors ??= new Map()).set(slot, reply.floor)
       this.#compare(slot, reply.siblings)
@@ -278,8 +281,9 @@ export class GetOperation implements RequestInFlight {
     this.#isAnswered = true
     noteAnswer(state)
     const slots = this.#slots
-    if (slots.verdict === 'unmet') {
-      const why = quorumFault('read', this.#routed.needs.needed, slots.counted().length, slots.set, undefined)
+    const isUnmet = slots.verdict === 'unmet'
+    if (isUnmet || this.#isFalselyMissing()) {
+      const why = quorumFault('read', this.#routed.needs.needed, isUnmet ? slots.counted().length : 0, slots.set, undefined)
       this.#consumer.refused(why, slots, state, context)
       return this.#finish(state, context)
     }
@@ -290,6 +294,11 @@ export class GetOperation implements RequestInFlight {
       state,
       context
     )
+  }
+
+  /** Whether only fallbacks have answered, and know nothing of a key for which an owner has a damaged record. */
+  #isFalselyMissing(): boolean {
+    return this.#hasMetDamage && this.#digest === anyDigest && this.#mergedBytes().length === 0
   }
 
   #mergedBytes(): Uint8Array {

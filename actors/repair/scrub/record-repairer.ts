@@ -8,9 +8,11 @@ import { limits } from '../../../model/limits.ts'
 import { emptySiblings, keptBy, mergeBy, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
+import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
 import type { RepairWanted } from './record-repairer-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../../membership/ring-keeper-protocol.ts'
+import { isLost } from '../../ring/gained-partitions.ts'
 import { isOutdated, type RingNews } from '../../ring/ring-news.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
@@ -41,21 +43,25 @@ const nothing = new Uint8Array(0)
 /**
  * Repairs damaged records. It asks all other owners for the key, merges their replies, and sends the result to the vnode. There
  * is one repairer per data thread. A quorum would not be enough: this replica may have completed the quorum of a write together
- * with any one of the others. If there is no other owner, the damaged record is lost. If an owner is away, the repair is skipped,
+ * with any one of the others. If no other host has a copy, the damaged record is lost. If an owner is away, the repair is skipped,
  * and the vnode reports the key again later. Copies that are damaged too, or whose hosts have been given up, are left out.
  * @see docs/decisions/0008-corrupt-records.md
  */
 export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined, StoreResources> = {
   kind: 'record-repairer',
 
-  start: (_, context) => ({
-    view: undefined,
-    table: {},
-    isSubscribed: false,
-    waiter: new Waiter(context),
-    wanted: new Map(),
-    attempts: new Set()
-  }),
+  start(_, context) {
+    // Monitoring can only see the first increase of a counter that it has already seen at zero.
+    uncertainRepairsIn(context)
+    return {
+      view: undefined,
+      table: {},
+      isSubscribed: false,
+      waiter: new Waiter(context),
+      wanted: new Map(),
+      attempts: new Set()
+    }
+  },
 
   receive(state, message, context) {
     switch (message.kind) {
@@ -129,9 +135,12 @@ function* stepsOfRepair(
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
   // The ring change that replaces or removes an owner waits for this repair, so the repair cannot wait for that owner. Its
   // successor may have been started with an old copy of its directory, and still have the record.
-  const staying = others.filter(host => !host.isReplaced && !host.isRemoving)
+  const staying = others.filter(host => !isLost(host))
   const successors = view.hosts.filter(({ uid, name }) => name !== context.host && others.some(host => host.successor === uid))
-  const asked = [...staying, ...successors]
+  // If the bucket's n was lowered to 1, the former owners may not have handed over their copies yet.
+  const candidates = others.length === 0 && !isHint ? ownersOf(view, partition, limits.replicasMax) : []
+  const former = candidates.filter(host => host.name !== context.host && isReachable(host) && !isLost(host))
+  const asked = [...staying, ...successors, ...former]
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !asked.every(isReachable)) return
   const endMs = context.now() + attemptMs
@@ -146,26 +155,33 @@ function* stepsOfRepair(
   })
   const replies = yield* task.askEach(asked.map(read), { budgetMs: attemptMs, withinMs: attemptMs })
   const intact = answersIn(replies.slice(0, staying.length))
-  // Only the floor of an intact owner can tell which values of an old copy were purged since.
-  const old = intact.length === 0 ? [] : answersIn(replies.slice(staying.length))
+  // Only an intact owner can tell which values of an old copy were purged since. Without one, the old copy is still used: its
+  // host cannot finish rejoining until this record has accepted it.
+  const old = answersIn(replies.slice(staying.length))
   const unpurged = old.map(answer => withoutPurged(answer.siblings, [...intact, answer]))
   const siblings = mergedRecordOf(intact, unpurged, properties)
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
   // record that cannot be copied. But a copy that cannot be read now may be all that is left of the key.
   if (siblings.length === 0 && intact.length < others.length) return
   const to = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
+  const isUncertain = siblings.length > 0 && (intact.length < others.length || intact.length === 0)
   const onReply = ({ kind }: VnodeReply): void => {
-    if (kind === 'stored' && intact.length < others.length)
-      context.log.warn(
-        { partition, key: keyBytesOf(key).toString('base64url') },
-        'a damaged record was repaired although another of its copies was damaged or lost too, so its latest write may be missing'
-      )
+    if (kind !== 'stored' || !isUncertain) return
+    uncertainRepairsIn(context).add()
+    context.log.warn(
+      { partition, key: keyBytesOf(key).toString('base64url') },
+      'repaired a damaged record from copies that may be out of date: its latest write may be missing'
+    )
   }
   task.ask<VnodeMessage>(
     { to, message: replyTo => ({ kind: 'repair-record', key, siblings, replyTo }), onReply },
     { budgetMs: attemptMs }
   )
   yield* task.replies(Math.max(0, endMs - context.now()))
+}
+
+function uncertainRepairsIn({ metrics }: RepairerContext): Counter {
+  return metrics.counter('uncertain_repairs_total', 'Damaged records repaired from copies that may have missed the latest write')
 }
 
 /** That owner is waiting for a repair too, so its copy will not become readable before this one. */

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../../model/key.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { BackupOperator } from '../backup/backup-rig.ts'
 import { LostHostsRig } from '../membership/lost-hosts-rig.ts'
 import { servingCluster } from '../serving-cluster.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
@@ -225,4 +226,61 @@ t.test('I4: a single host has damaged records while two others join → they joi
   t.ok(cluster.simulation.runUntil(() => ended() === keys.length, 30_000, 50))
   for (const key of keys) t.same(client.values('h2', key, { level: 'all' }), ['v1', 'v2'])
   t.same(cluster.crashes, [])
+})
+
+for (const [what, damaged, restored, isInSnapshot] of [
+  ['two hosts start from snapshots, and the third has a damaged record', ['h1'], ['h2', 'h3'], true],
+  ['a host starts from a snapshot, and the others have a damaged record', ['h1', 'h2'], ['h3'], true],
+  ['two hosts start from snapshots that lack the damaged record of the third', ['h1'], ['h2', 'h3'], false]
+] as const) {
+  t.test(`I4: ${what} → the cluster serves again`, async t => {
+    const rig = new LostHostsRig(3, 3, { hasVotes: false, isRepairing: true })
+    const { cluster, client } = rig
+    const key = keyOfText('b', 'k')
+    const write = (): void => {
+      client.put('h1', key, 'v1', undefined, { level: 'all' })
+      rig.run(3_000)
+    }
+    if (isInSnapshot) write()
+    const snapshots = restored.map(host => cluster.backUp(host))
+    if (!isInSnapshot) write()
+    rig.run(90_000)
+    for (const host of restored) cluster.kill(host, false)
+    for (const host of damaged) cluster.machine(host).disk.corrupt(partition(key), key)
+    for (const [at, host] of restored.entries()) rig.putBack(host, snapshots[at])
+    rig.run(5_000)
+    t.ok(rig.settles())
+    rig.run(30_000)
+    t.same(rig.missing('h1'), [])
+    t.same(client.values('h1', key, { level: 'all' }), isInSnapshot ? ['v1'] : [])
+    t.equal(sumOf(cluster, 'uncertain_repairs_total') > 0, isInSnapshot)
+    t.equal(sumOf(cluster, 'lost_records_total'), isInSnapshot ? 0 : 1)
+  })
+}
+
+t.test('I4: n is lowered to 1 while the remaining copy is damaged → it is repaired from the former owners', async t => {
+  const rig = new LostHostsRig(2, 3, { hasVotes: false, isRepairing: true })
+  const { cluster, client } = rig
+  const keys = Array.from({ length: 12 }, (_, index) => keyOfText('b', `k${index}`))
+  for (const key of keys) client.put('h1', key, 'v1', undefined, { level: 'all' })
+  rig.run(3_000)
+  for (const key of keys) cluster.machine('h2').disk.corrupt(partition(key), key)
+  await new BackupOperator(cluster).setBucket('b', { n: 1 })
+  const missing = new Set<Key>()
+  for (let round = 0; round < 50; round++) {
+    rig.run(200)
+    for (const key of keys) if (client.values('h1', key)?.length === 0) missing.add(key)
+  }
+  t.same([...missing], [])
+  t.equal(sumOf(cluster, 'lost_records_total'), 0)
+  for (const key of keys) t.same(client.values('h1', key), ['v1'])
+})
+
+t.test('I4: 5 hosts, all copies of a record are damaged → a read fails, although two fallbacks lack the key', async t => {
+  const { cluster, client } = servingCluster({ seed: 11, hosts: 5, partitions })
+  const key = keyOfText('b', 'k')
+  client.put('h1', key, 'v1', undefined, { level: 'all' })
+  cluster.clock.advance(3_000)
+  for (const { disk } of cluster.machines) if (disk.pairs(partition(key))?.has(key)) disk.corrupt(partition(key), key)
+  for (const { name } of cluster.machines) t.match(client.get(name, key), { kind: 'refused' }, name)
 })
