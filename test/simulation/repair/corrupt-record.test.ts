@@ -282,5 +282,5 @@ t.test('I4: 5 hosts, all copies of a record are damaged → a read fails, althou
   client.put('h1', key, 'v1', undefined, { level: 'all' })
   cluster.clock.advance(3_000)
   for (const { disk } of cluster.machines) if (disk.pairs(partition(key))?.has(key)) disk.corrupt(partition(key), key)
-  for (const { name } of cluster.machines) t.match(client.get(name, key), { kind: 'refused' }, name)
+  for (const { name } of cluster.machines) t.equal(client.get(name, key)?.kind, 'refused', name)
 })
