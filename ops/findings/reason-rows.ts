@@ -157,7 +157,8 @@ export const reasonRows = {
       strain
         ? strainWords[strain].detail
         : `${missing[0]}${missing.length > 1 ? ` (and ${missing.length - 1} more in its /readyz)` : ''}`,
-    named: (host, detail, { strain }) => (strain ? is(host, detail) : `${host}: ${detail}`),
+    named: (host, detail, { strain }) =>
+      strain ? is(host, detail) : detail.startsWith(`${host} `) ? detail : `${host}: ${detail}`,
     cause: 'its process is running, but its own test requests fail',
     knownCause: ({ strain }) => strain && strainWords[strain].cause,
     remedy: ({ strain }) =>

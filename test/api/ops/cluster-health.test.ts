@@ -149,6 +149,12 @@ t.test('health: a host that stops has fallen silent, and still counts as up → 
   fits(t, reasons, [{ code: 'host_unready', detail: 'b: it is stopping', strain: undefined }])
 })
 
+t.test('health: a reason that begins with the name of its host → the name is not repeated', async t => {
+  const detail = 'b has not answered a request yet'
+  const { reasons } = clusterHealthOf(ringWith({}), { unready: new Map([['b', { missing: [detail] }]]) })
+  fits(t, reasons, [{ code: 'host_unready', detail }])
+})
+
 t.test(
   'health: one host is down after a planned stop, and one crashed while it started → only the first has stopped',
   async t => {
