@@ -284,7 +284,8 @@ export class GetOperation implements RequestInFlight {
     const isUnmet = slots.verdict === 'unmet'
     if (isUnmet || this.#isFalselyMissing()) {
       const why = quorumFault('read', this.#routed.needs.needed, isUnmet ? slots.counted().length : 0, slots.set, undefined)
-      this.#consumer.refused(why, slots, state, context)
+      const damage = this.#hasMetDamage ? '. A copy of this key is damaged and has not been repaired yet' : ''
+      this.#consumer.refused({ ...why, detail: why.detail + damage }, slots, state, context)
       return this.#finish(state, context)
     }
     const atMs = context.now()

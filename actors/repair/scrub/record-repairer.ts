@@ -132,16 +132,18 @@ function* stepsOfRepair(
   const properties = propertiesOf(table, bucketOf(about), defaultsIn(view.replicas, context.resources.settings.defaults))
   const owners = ownersOf(view, partition, properties.n)
   const target = isHint ? targetOfHint(key) : undefined
-  const others = owners.filter(host => host.name !== context.host && host.uid !== target)
+  const isOther = (host: HostView): boolean => host.name !== context.host && host.uid !== target
+  const others = owners.filter(isOther)
+  // If the bucket's n was lowered to 1, the former owners may not have handed over their copies yet.
+  const former = others.length === 0 && !isHint ? ownersOf(view, partition, limits.replicasMax).filter(isOther) : []
   // The ring change that replaces or removes an owner waits for this repair, so the repair cannot wait for that owner. Its
   // successor may have been started with an old copy of its directory, and still have the record.
   const staying = others.filter(host => !isLost(host))
-  const successors = view.hosts.filter(({ uid, name }) => name !== context.host && others.some(host => host.successor === uid))
-  // If the bucket's n was lowered to 1, the former owners may not have handed over their copies yet.
-  const candidates = others.length === 0 && !isHint ? ownersOf(view, partition, limits.replicasMax) : []
-  const former = candidates.filter(host => host.name !== context.host && isReachable(host) && !isLost(host))
-  const asked = [...staying, ...successors, ...former]
-  // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
+  const successors = view.hosts.filter(
+    host => host.name !== context.host && [...others, ...former].some(old => old.successor === host.uid)
+  )
+  const asked = [...staying, ...successors, ...former.filter(host => !isLost(host))]
+  // Try again later if one of them is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !asked.every(isReachable)) return
   const endMs = context.now() + attemptMs
   const read = (host: HostView): Request<VnodeMessage, VnodeReply> => ({

@@ -276,6 +276,37 @@ t.test('I4: n is lowered to 1 while the remaining copy is damaged → it is repa
   for (const key of keys) t.same(client.values('h1', key), ['v1'])
 })
 
+for (const end of ['return', 'are removed'] as const) {
+  t.test(`I4: n is lowered to 1, and the former owners of a damaged record are down → it is kept until they ${end}`, async t => {
+    const rig = new LostHostsRig(2, 3, { hasVotes: false, isRepairing: true })
+    const { cluster, client } = rig
+    const keys = Array.from({ length: 12 }, (_, index) => keyOfText('b', `k${index}`))
+    const former = ['h1', 'h3']
+    for (const key of keys) client.put('h1', key, 'v1', undefined, { level: 'all' })
+    rig.run(3_000)
+    await new BackupOperator(cluster).setBucket('b', { n: 1 })
+    rig.lose(...former)
+    const owned = keys.filter(key => client.values('h2', key, { sloppy: false })?.join() === 'v1')
+    t.ok(owned.length > 0)
+    for (const key of owned) cluster.machine('h2').disk.corrupt(partition(key), key)
+    for (const key of owned) client.get('h2', key)
+    rig.run(30_000)
+    t.equal(sumOf(cluster, 'lost_records_total'), 0)
+    for (const key of owned) {
+      const reply = client.get('h2', key)
+      t.match(reply?.kind === 'refused' ? reply.fault.detail : reply?.kind, /is damaged and has not been repaired/)
+    }
+
+    if (end === 'return') for (const name of former) cluster.start(name)
+    else for (const name of former) t.match(rig.removeAsTold('h2', name), /^removing/)
+    t.ok(rig.settles(180_000))
+    for (const key of owned) client.get('h2', key)
+    rig.run(30_000)
+    for (const key of owned) t.same(client.values('h2', key), end === 'return' ? ['v1'] : [])
+    t.equal(sumOf(cluster, 'lost_records_total'), end === 'return' ? 0 : owned.length)
+  })
+}
+
 t.test('I4: 5 hosts, all copies of a record are damaged → a read fails, although two fallbacks lack the key', async t => {
   const { cluster, client } = servingCluster({ seed: 11, hosts: 5, partitions })
   const key = keyOfText('b', 'k')
