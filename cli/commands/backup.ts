@@ -199,7 +199,7 @@ async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, f
   if (shown.unread.length > 0)
     lines.push(
       shown.is_partial
-        ? `PARTIAL: ${shown.unread.join(', ')} could not be read; writes that only they hold are missing`
+        ? `PARTIAL: ${shown.unread.join(', ')} could not be read; writes that were stored only there are missing`
         : `without ${shown.unread.join(', ')}: the other replicas hold every write that a quorum acknowledged`
     )
   return terminal.output.write(`${lines.join('\n')}\n`)
