@@ -182,7 +182,7 @@ export type VnodeMessage =
       readonly isTotal?: boolean
       readonly replyTo: Ref<VnodeReply>
     }
-  /** Asks for everything known here about a key, for `explain`. */
+  /** Asks for everything known here about a key, for `explain` and for the repair of a damaged record. */
   | { readonly kind: 'inspect'; readonly key: Key; readonly replyTo: Ref<VnodeReply> }
 
 /** All replies of a vnode. */

@@ -135,7 +135,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} found damaged records, and is repairing them from the other owners"
-          do: Check its disk and memory if this continues.
+          do: Check its disk and memory if this continues. If carillon_uncertain_repairs_total has risen too, the keys in its log may have lost their latest writes.
 
       - alert: CarillonRecordsLost
         expr: increase(carillon_lost_records_total[1h]) > 0

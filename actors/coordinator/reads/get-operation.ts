@@ -50,6 +50,9 @@ const nothing = new Uint8Array(0)
 /** A digest that no record has: the replica always sends its record. */
 const anyDigest = -1
 const noDigest = 0
+const damageDetail =
+  'a copy of this key is damaged and has not been repaired yet, and too few intact replicas answered: try again in a moment. ' +
+  'If any hosts are down, start or remove them, because the repair may be waiting for them'
 
 /**
  * A read. It asks this host's replica first, then sends the others a digest; only replicas that differ send their record.
@@ -284,8 +287,7 @@ export class GetOperation implements RequestInFlight {
     const isUnmet = slots.verdict === 'unmet'
     if (isUnmet || this.#isFalselyMissing()) {
       const why = quorumFault('read', this.#routed.needs.needed, isUnmet ? slots.counted().length : 0, slots.set, undefined)
-      const damage = this.#hasMetDamage ? '. A copy of this key is damaged and has not been repaired yet' : ''
-      this.#consumer.refused({ ...why, detail: why.detail + damage }, slots, state, context)
+      this.#consumer.refused(this.#hasMetDamage ? { ...why, detail: damageDetail } : why, slots, state, context)
       return this.#finish(state, context)
     }
     const atMs = context.now()

@@ -20,6 +20,7 @@ import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vn
 import { type Request, type Steps, Task, Waiter, type Wake } from '../waiter.ts'
 
 type RepairerMessage = RepairWanted | VnodeReply | RingNews | { readonly kind: 'renew' } | Wake
+type Question = Request<VnodeMessage, VnodeReply>
 type RepairerContext = Context<RepairerMessage, StoreResources>
 
 /** The repair of one key. If it is abandoned, the vnode reports the key again later. */
@@ -142,20 +143,27 @@ function* stepsOfRepair(
   const successors = view.hosts.filter(
     host => host.name !== context.host && [...others, ...former].some(old => old.successor === host.uid)
   )
-  const asked = [...staying, ...successors, ...former.filter(host => !isLost(host))]
+  const outsiders = [...successors, ...former.filter(host => !isLost(host))]
   // Try again later if one of them is away: it may be the only one that knows the key. A ring without owners is not ready yet.
-  if (owners.length === 0 || !asked.every(isReachable)) return
+  if (owners.length === 0 || ![...staying, ...outsiders].every(isReachable)) return
   const endMs = context.now() + attemptMs
-  const read = (host: HostView): Request<VnodeMessage, VnodeReply> => ({
+  const timing = { budgetMs: attemptMs, withinMs: attemptMs }
+  const ask = (host: HostView, message: Question['message']): Question => ({
     to: refTo(vnodeAddressOf(host, partition)),
-    message: replyTo =>
-      staying.includes(host)
-        ? { kind: 'read', key: about, replyTo }
-        : { kind: 'compare', key: about, digest: futureDigest, replyTo },
-    onReply: reply => (reply.kind === 'record' || isDamaged(reply) ? undefined : task.abandon('no record')),
+    message,
+    onReply: reply =>
+      reply.kind === 'record' || reply.kind === 'inspected' || isDamaged(reply) ? undefined : task.abandon('no record'),
     onSilence: () => task.abandon('no record')
   })
-  const replies = yield* task.askEach(asked.map(read), { budgetMs: attemptMs, withinMs: attemptMs })
+  // A read also returns hints. They contain only the writes that an owner has missed, so taking one for a copy would hide a loss.
+  const inspections = outsiders.map(host => ask(host, replyTo => ({ kind: 'inspect', key: about, replyTo })))
+  const inspected = yield* task.askEach(inspections, timing)
+  const holders = outsiders.filter((_, index) => hasRecord(inspected[index]))
+  const reads = [
+    ...staying.map(host => ask(host, replyTo => ({ kind: 'read', key: about, replyTo }))),
+    ...holders.map(host => ask(host, replyTo => ({ kind: 'compare', key: about, digest: futureDigest, replyTo })))
+  ]
+  const replies = yield* task.askEach(reads, timing)
   const intact = answersIn(replies.slice(0, staying.length))
   // Only an intact owner can tell which values of an old copy were purged since. Without one, the old copy is still used: its
   // host cannot finish rejoining until this record has accepted it.
@@ -163,8 +171,8 @@ function* stepsOfRepair(
   const unpurged = old.map(answer => withoutPurged(answer.siblings, [...intact, answer]))
   const siblings = mergedRecordOf(intact, unpurged, properties)
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
-  // record that cannot be copied. But a copy that cannot be read now may be all that is left of the key.
-  if (siblings.length === 0 && intact.length < others.length) return
+  // record that cannot be copied. But another owner's damaged copy may become readable again, and be all that is left of the key.
+  if (siblings.length === 0 && intact.length < staying.length) return
   const to = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
   const isUncertain = siblings.length > 0 && (intact.length < others.length || intact.length === 0)
   const onReply = ({ kind }: VnodeReply): void => {
@@ -189,6 +197,10 @@ function uncertainRepairsIn({ metrics }: RepairerContext): Counter {
 /** That owner is waiting for a repair too, so its copy will not become readable before this one. */
 function isDamaged(reply: VnodeReply | undefined): boolean {
   return reply?.kind === 'failed' && reply.fault.code === 'corrupt_record'
+}
+
+function hasRecord(reply: VnodeReply | undefined): boolean {
+  return reply?.kind === 'inspected' && reply.found
 }
 
 function answersIn(replies: readonly (VnodeReply | undefined)[]): FloorAnswer[] {

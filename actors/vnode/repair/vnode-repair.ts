@@ -90,7 +90,7 @@ export class VnodeRepair {
 
   /** A read has found a damaged record. @returns the fault for the caller */
   found({ key, message }: CorruptRecord, context: VnodeContext): Fault {
-    const why = fault('corrupt_record', `${message}; it is being repaired from the other replicas: read it from one of them`, {
+    const why = fault('corrupt_record', `${message}; the record has not been repaired yet: try again in a moment`, {
       outcome: 'refused'
     })
     if (this.#quarantine.has(key) || this.#repairIfNote(key, message, context)) return why

@@ -307,6 +307,44 @@ for (const end of ['return', 'are removed'] as const) {
   })
 }
 
+t.test('I4: n is 1, and a fallback has a hint for a damaged record → the hint is not taken for a copy', async t => {
+  const rig = new LostHostsRig(3, 3, { hasVotes: false, isRepairing: true })
+  const { cluster, client } = rig
+  const key = keyOfText('b', 'k')
+  client.setBucket('b', { n: 1 })
+  rig.run(30_000)
+  t.equal(client.put('h1', key, 'early')?.kind, 'written')
+  rig.run(3_000)
+  const owner = cluster.machines.find(({ disk }) => disk.pairs(partition(key))?.has(key))!
+  rig.lose(owner.name)
+  t.equal(client.put(rig.running[0]!, key, 'late')?.kind, 'written')
+  owner.disk.corrupt(partition(key), key)
+  cluster.start(owner.name)
+  rig.run(120_000)
+  t.same(client.values(owner.name, key), ['late'])
+  t.equal(sumOf(cluster, 'lost_records_total'), 1, 'the loss of the first value is reported')
+})
+
+t.test('I4: a record is damaged, and its only other copy is on a dead host → the removal ends, and reports the loss', async t => {
+  const rig = new LostHostsRig(1, 3, { hasVotes: false, isRepairing: true })
+  const { cluster, client } = rig
+  const key = keyOfText('b', 'k')
+  rig.lose('h2')
+  t.equal(client.put('h1', key, 'v1', undefined, { sloppy: false })?.kind, 'written')
+  rig.run(3_000)
+  cluster.machine('h1').disk.corrupt(partition(key), key)
+  rig.lose('h3')
+  cluster.start('h2')
+  rig.run(15_000)
+  t.equal(client.get('h1', key)?.kind, 'refused')
+  rig.run(30_000)
+  t.equal(sumOf(cluster, 'lost_records_total'), 0, 'the record is kept while the dead host may return')
+  t.match(rig.removeAsTold('h1', 'h3'), /^removing/)
+  t.ok(rig.settles(180_000))
+  t.equal(sumOf(cluster, 'lost_records_total'), 1)
+  t.equal(client.put('h1', key, 'v2')?.kind, 'written')
+})
+
 t.test('I4: 5 hosts, all copies of a record are damaged → a read fails, although two fallbacks lack the key', async t => {
   const { cluster, client } = servingCluster({ seed: 11, hosts: 5, partitions })
   const key = keyOfText('b', 'k')
