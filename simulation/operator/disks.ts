@@ -62,16 +62,20 @@ export class Disks {
   /**
    * The floors of earlier deletes grow by a few kilobytes, which can fill a disk this small. If they alone have taken a disk's room,
    * other files give it back, with the margin after which a host accepts writes again.
+   * @returns whether any disk needed that
    */
-  makeUpForFloors(marginBytes: number): void {
+  makeUpForFloors(marginBytes: number): boolean {
     const { site, ports } = this.#operator
+    const filledBefore = this.#filled.size
     for (const [host, { floorBytes, roomBytes }] of this.#filled) {
       const { disk } = site.cluster.machine(host)
       const grownBytes = floorBytesOf(disk) - floorBytes
       if (grownBytes < roomBytes) continue
       ports.say(`floors have taken ${grownBytes} bytes of the disk of ${host}, and other files make up for that`)
       disk.otherBytes = Math.max(0, Math.round(disk.otherBytes - grownBytes - marginBytes))
+      this.#filled.delete(host)
     }
+    return this.#filled.size < filledBefore
   }
 
   /** Gives disks room for this and all later acts. */

@@ -120,8 +120,11 @@ class ShortMove {
     if (refusal === undefined) return false
     ports.say(`refused: ${refusal.message}`)
     if (refusal.code !== 'storage_full' || ignoresRoom) throw new DeadEnd(`${ready.text} is refused: ${refusal.message}`)
-    disks.makeUpForFloors(resumingShare * disks.keptBytes)
-    site.wait(announceMs)
+    const marginBytes = resumingShare * disks.keptBytes
+    disks.makeUpForFloors(marginBytes)
+    // Floors keep growing during the wait, so they may fill another disk.
+    do site.wait(announceMs)
+    while (disks.makeUpForFloors(marginBytes))
     const { isWritable } = await probe.probe()
     const after = await this.#outline()
     if (after !== before) ports.check.report('I57', undefined, `${ready.text} was refused, but changed ${before} to ${after}`)
