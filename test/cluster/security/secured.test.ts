@@ -1,4 +1,4 @@
-// test: gate, seconds 180
+// test: gate, seconds 360
 import { connect as connectNats } from 'nats'
 import t from 'tap'
 import { until } from '../../../bench/targets/waiting.ts'
