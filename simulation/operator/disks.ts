@@ -1,3 +1,4 @@
+import { reportExpiryMs } from '../../actors/coordinator/admission/full-hosts.ts'
 import { floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
 import { keptFreeBytes, movableBytesOf } from '../../model/load/high-water.ts'
 import type { Machine } from '../cluster/simulated-cluster.ts'
@@ -13,6 +14,8 @@ const highWater = 0.9
 const diskPartitions = 30
 /** By then each host has measured its disk, and all have heard of it. */
 export const announceMs = 4_000
+/** A host does not announce that its disk has room again, so the others refuse writes until its last report has expired. */
+export const resumeMs = announceMs + reportExpiryMs
 
 /** Restarts the hosts in turn that do not watch their disks yet. Only those that do can tell whether the cluster is healthy. */
 export async function watchDisks(operator: Operator): Promise<void> {

@@ -5,7 +5,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import type { HealthReason } from '../../ops/findings/health-table.ts'
 import { type Act, type Move, moves, pick, type Remedy, type Shortage, shortages, shuffled } from './act.ts'
 import { noticeMs } from './bucket-acts.ts'
-import { announceMs, Disks, watchDisks } from './disks.ts'
+import { announceMs, Disks, resumeMs, watchDisks } from './disks.ts'
 import { union, without } from './expected.ts'
 import { ballast, growFor, prepareMove, type ReadyMove } from './moves.ts'
 import type { Operator } from './operator.ts'
@@ -120,11 +120,9 @@ class ShortMove {
     if (refusal === undefined) return false
     ports.say(`refused: ${refusal.message}`)
     if (refusal.code !== 'storage_full' || ignoresRoom) throw new DeadEnd(`${ready.text} is refused: ${refusal.message}`)
-    const marginBytes = resumingShare * disks.keptBytes
-    disks.makeUpForFloors(marginBytes)
-    // Floors keep growing during the wait, so they may fill another disk.
-    do site.wait(announceMs)
-    while (disks.makeUpForFloors(marginBytes))
+    site.wait(announceMs)
+    // Floors keep growing during each wait, so they may fill another disk.
+    while (disks.makeUpForFloors(resumingShare * disks.keptBytes)) site.wait(resumeMs)
     const { isWritable } = await probe.probe()
     const after = await this.#outline()
     if (after !== before) ports.check.report('I57', undefined, `${ready.text} was refused, but changed ${before} to ${after}`)
