@@ -34,6 +34,20 @@ const prime2 = 0x85ebca77 | 0
 const prime3 = 0xc2b2ae3d | 0
 const prime4 = 0x27d4eb2f | 0
 const prime5 = 0x165667b1 | 0
+/** The seed for the upper bits of `hash53`. */
+const highSeed = 0x51ed270b
+
+/** Holds a copy of a short input. Copying it takes less time than creating a view of it, or than reading it byte by byte. */
+const copy = new Uint8Array(512)
+const copyView = new DataView(copy.buffer)
+
+/** @returns a view that is valid until the next call */
+function viewOf(bytes: Uint8Array): DataView {
+  // The buffer that LMDB reuses has a `length` below its real size, and `set` would copy all of it.
+  if (bytes.byteLength > copy.length) return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  copy.set(bytes)
+  return copyView
+}
 
 /**
  * XXH32 of `bytes`, or of a range of them.
@@ -48,18 +62,31 @@ export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.l
     bytesBeforeLoad -= length
     if (!isSettled && bytesBeforeLoad < 0) void loadQuickHash()
   }
+  return hashOfView(viewOf(bytes), seed | 0, start, end) >>> 0
+}
+
+/** XXH32 of a text that has one byte in each character, with the seed 0. */
+export function hashOfLatin1(text: string): number {
+  if (text.length >= wasmBytesMin) return hash32(Buffer.from(text, 'latin1'), 0)
+  for (let at = 0; at < text.length; at++) copy[at] = text.charCodeAt(at)
+  return hashOfView(copyView, 0, 0, text.length) >>> 0
+}
+
+/** @param seed signed, as is the result: V8 would allocate an object for each number above 2^31 - 1 */
+function hashOfView(view: DataView, seed: number, start: number, end: number): number {
+  const length = end - start
   let at = start
   let hash: number
   if (length >= 16) {
     let a = (seed + prime1 + prime2) | 0
     let b = (seed + prime2) | 0
-    let c = seed | 0
+    let c = seed
     let d = (seed - prime1) | 0
     for (const last = end - 16; at <= last; at += 16) {
-      a = lane(a, bytes, at)
-      b = lane(b, bytes, at + 4)
-      c = lane(c, bytes, at + 8)
-      d = lane(d, bytes, at + 12)
+      a = lane(a, view.getInt32(at, true))
+      b = lane(b, view.getInt32(at + 4, true))
+      c = lane(c, view.getInt32(at + 8, true))
+      d = lane(d, view.getInt32(at + 12, true))
     }
     hash = (rotate(a, 1) + rotate(b, 7) + rotate(c, 12) + rotate(d, 18)) | 0
   } else {
@@ -67,12 +94,12 @@ export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.l
   }
   hash = (hash + length) | 0
   for (const last = end - 4; at <= last; at += 4) {
-    hash = Math.imul(rotate((hash + Math.imul(wordAt(bytes, at), prime3)) | 0, 17), prime4)
+    hash = Math.imul(rotate((hash + Math.imul(view.getInt32(at, true), prime3)) | 0, 17), prime4)
   }
   for (; at < end; at++) {
-    hash = Math.imul(rotate((hash + Math.imul(bytes[at]!, prime5)) | 0, 11), prime1)
+    hash = Math.imul(rotate((hash + Math.imul(view.getUint8(at), prime5)) | 0, 11), prime1)
   }
-  return mixed(hash)
+  return mixed(hash) | 0
 }
 
 /**
@@ -80,7 +107,13 @@ export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.l
  * @returns 0 ≤ digest < 2^53
  */
 export function hash53(bytes: Uint8Array, start = 0, end = bytes.length): number {
-  return (hash32(bytes, 0x51ed270b, start, end) & 0x1fffff) * 0x1_0000_0000 + hash32(bytes, 0, start, end)
+  if (end - start >= wasmBytesMin) return joined(hash32(bytes, highSeed, start, end), hash32(bytes, 0, start, end))
+  const view = viewOf(bytes)
+  return joined(hashOfView(view, highSeed, start, end), hashOfView(view, 0, start, end))
+}
+
+function joined(high: number, low: number): number {
+  return (high & 0x1fffff) * 0x1_0000_0000 + (low >>> 0)
 }
 
 /**
@@ -99,13 +132,9 @@ function mixed(value: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-export function wordAt(bytes: Uint8Array, at: number): number {
-  return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
-}
-
 /** Adds a word to one of the four sums. */
-function lane(sum: number, bytes: Uint8Array, at: number): number {
-  return Math.imul(rotate((sum + Math.imul(wordAt(bytes, at), prime2)) | 0, 13), prime1)
+function lane(sum: number, word: number): number {
+  return Math.imul(rotate((sum + Math.imul(word, prime2)) | 0, 13), prime1)
 }
 
 function rotate(value: number, bits: number): number {

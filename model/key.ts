@@ -1,5 +1,5 @@
 import { fault, type Fault } from './fault.ts'
-import { hash32 } from './hash.ts'
+import { hashOfLatin1 } from './hash.ts'
 import { limits } from './limits.ts'
 
 /**
@@ -117,14 +117,9 @@ export function keyLengthOf(key: Key): number {
   return key.length - key.indexOf('\0') - 1
 }
 
-/** Holds the bytes of a short key while they are hashed. */
-const scratch = Buffer.alloc(128)
-
 /** Where the key lies on the ring, 0 ≤ position < 2^32: XXH32 of `bucket NUL key`, seed 0. */
 export function positionOf(key: Key): number {
-  if (key.length > scratch.length) return hash32(Buffer.from(key, 'latin1'), 0)
-  for (let at = 0; at < key.length; at++) scratch[at] = key.charCodeAt(at)
-  return hash32(scratch, 0, 0, key.length)
+  return hashOfLatin1(key)
 }
 
 /** @param partitions a power of two; the ring is divided into that many equal arcs */

@@ -66,7 +66,7 @@ t.test('hash32: a range of bytes, or a key of any length → the hash of a copy 
     fc.property(bytes, fc.nat(40), fc.nat(1500), (all, before, length) => {
       const start = Math.min(before, all.length)
       const part = all.slice(start, start + length)
-      const key = all.slice(0, length % 200)
+      const key = all.slice(0, length % 300)
       return (
         hash32(all, 7, start, start + part.length) === h32Raw(part, 7) &&
         positionOf(keyOf('b', key)) === h32Raw(Buffer.concat([text('b\0'), key]), 0)
@@ -74,6 +74,21 @@ t.test('hash32: a range of bytes, or a key of any length → the hash of a copy 
     })
   )
   t.pass()
+})
+
+t.test('hash53: a range of bytes → 21 bits of one XXH32 above the 32 bits of another', async () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(40), fc.nat(300), (all, before, length) => {
+      const start = Math.min(before, all.length)
+      const part = all.slice(start, start + length)
+      return hash53(all, start, start + part.length) === (h32Raw(part, 0x51ed270b) % 2 ** 21) * 2 ** 32 + h32Raw(part, 0)
+    })
+  )
+})
+
+t.test('hash32: a buffer with a length below its real size, as LMDB returns → the hash of that many bytes', async t => {
+  const reused = Object.defineProperty(Buffer.alloc(4096, 'abcde'), 'length', { value: 100 })
+  t.equal(hash32(reused, 7), h32Raw(Buffer.alloc(100, 'abcde'), 7))
 })
 
 t.test('hexOf: any digest → the digits of toString(16)', async t => {
