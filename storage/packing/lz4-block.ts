@@ -1,5 +1,4 @@
 import { assert } from '../../model/assertion.ts'
-import { wordAt } from '../../model/hash.ts'
 import { copyBytes } from '../records/record.ts'
 
 /** A length of this value in a token continues in further bytes. */
@@ -13,6 +12,8 @@ const hashBits = 11
 export class BlockEncoder {
   /** The dictionary, and after it the input. */
   readonly #window: Uint8Array
+  /** Reads the window four bytes at a time. */
+  readonly #words: DataView
   readonly #inputAt: number
   /** By the hash of four bytes: where they are in the dictionary. */
   readonly #inDictionary = new Uint16Array(1 << hashBits)
@@ -23,8 +24,9 @@ export class BlockEncoder {
     this.#window = new Uint8Array(dictionary.length + inputBytesMax)
     assert(this.#window.length <= 0x1_0000, 'each place in the window is within reach of a match')
     this.#window.set(dictionary)
+    this.#words = new DataView(this.#window.buffer)
     // The first place wins, since the longest match may begin there.
-    for (let at = dictionary.length - matchBytesMin; at >= 0; at--) this.#inDictionary[hashAt(this.#window, at)] = at
+    for (let at = dictionary.length - matchBytesMin; at >= 0; at--) this.#inDictionary[hashAt(this.#words, at)] = at
   }
 
   /**
@@ -34,6 +36,7 @@ export class BlockEncoder {
    */
   encode(input: Uint8Array, target: Uint8Array, from: number): number {
     const window = this.#window
+    const words = this.#words
     const start = this.#inputAt
     const end = start + input.length
     window.set(input, start)
@@ -41,12 +44,12 @@ export class BlockEncoder {
     let literalsAt = start
     let to = from
     for (let at = start; at <= end - lastMatchMargin; ) {
-      const hash = hashAt(window, at)
+      const hash = hashAt(words, at)
       const shared = this.#inDictionary[hash]!
       const own = inInput[hash >>> ownShift]!
       inInput[hash >>> ownShift] = at
-      const sharedLength = matchLength(window, shared, at, end - lastLiterals)
-      const ownLength = own === 0 ? 0 : matchLength(window, own, at, end - lastLiterals)
+      const sharedLength = matchLength(words, shared, at, end - lastLiterals)
+      const ownLength = own === 0 ? 0 : matchLength(words, own, at, end - lastLiterals)
       let match = ownLength > sharedLength ? own : shared
       let length = Math.max(ownLength, sharedLength)
       if (length < matchBytesMin || match === at) {
@@ -72,14 +75,18 @@ export function blockBytesMax(inputBytes: number): number {
   return inputBytes + Math.ceil(inputBytes / 255) + 16
 }
 
-function hashAt(bytes: Uint8Array, at: number): number {
-  return Math.imul(wordAt(bytes, at), 0x9e3779b1) >>> (32 - hashBits)
+function hashAt(words: DataView, at: number): number {
+  return Math.imul(words.getInt32(at, true), 0x9e3779b1) >>> (32 - hashBits)
 }
 
-function matchLength(bytes: Uint8Array, earlier: number, at: number, end: number): number {
-  let length = 0
-  while (at + length < end && bytes[earlier + length] === bytes[at + length]) length++
-  return length
+/** @param end at least three bytes of the window follow it */
+function matchLength(words: DataView, earlier: number, at: number, end: number): number {
+  for (let length = 0; at + length < end; length += 4) {
+    const difference = words.getInt32(earlier + length) ^ words.getInt32(at + length)
+    // The words are big-endian, so each equal byte at their start gives eight leading zeros.
+    if (difference !== 0) return Math.min(length + (Math.clz32(difference) >>> 3), end - at)
+  }
+  return end - at
 }
 
 /** Writes a token and its literals. @param matchLength as the token states it @returns where they end */

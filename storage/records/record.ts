@@ -69,7 +69,7 @@ export function writeKey(target: Buffer, at: number, key: string): number {
 }
 
 /** From this many bytes on, a call that copies is faster than a loop. */
-const callBytesMin = 128
+const callBytesMin = 72
 
 /** @returns the end of the copy in `target` */
 export function copyBytes(source: Uint8Array, from: number, length: number, target: Uint8Array, to: number): number {
