@@ -52,6 +52,7 @@ function viewOf(bytes: Uint8Array): DataView {
 /**
  * XXH32 of `bytes`, or of a range of them.
  * @param seed unsigned 32 bits
+ * @param end at most the length of `bytes`; this is not checked
  * @returns unsigned 32 bits
  * @see Collet, xxHash specification 0.1.1, section "XXH32 algorithm"
  */
@@ -104,6 +105,7 @@ function hashOfView(view: DataView, seed: number, start: number, end: number): n
 
 /**
  * A digest of `bytes` that a double holds exactly: 32 bits with one seed and 21 bits with another.
+ * @param end as for `hash32`
  * @returns 0 ≤ digest < 2^53
  */
 export function hash53(bytes: Uint8Array, start = 0, end = bytes.length): number {
