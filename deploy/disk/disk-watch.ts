@@ -93,9 +93,7 @@ export class DiskWatch {
     const before = this.#room
     this.#room = this.#gauge.measure(sample)
     const kept = Math.ceil(keptFreeBytes(highWater, sample.bytes))
-    metrics
-      .gauge('disk_room_bytes', 'Bytes that clients may still write; negative above the high-water mark')
-      .set(sample.freeBytes - kept)
+    metrics.gauge('disk_room_bytes', 'Bytes left below the high-water mark; negative above it').set(sample.freeBytes - kept)
     if (this.isOver) this.#overMs = clock.now()
     if (allowsSame(before, this.#room)) return
     const figures = { bytes: sample.bytes, free: sample.freeBytes, kept }

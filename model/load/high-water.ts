@@ -2,7 +2,7 @@
 const defaultShare = 0.05
 const defaultBytesMax = 2 * 2 ** 30
 /** Writes resume once free space exceeds the reserve by this share, so that one deleted file cannot make the state flap. */
-const resumeShare = 0.1
+export const resumeShare = 0.1
 /** Moves leave this share of the space above the mark free, for deletes and repair. */
 const shareForDeletes = 0.5
 

@@ -1,5 +1,6 @@
 // The console makes these findings from its own, more recent figures, so this runs in a browser, too.
 import { bytesText, durationText, listed } from '../../api/wording.ts'
+import { resumeShare } from '../../model/load/high-water.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
@@ -11,7 +12,7 @@ export function diskFindings(facts: DiskFacts, absent: readonly string[] = []): 
   if (bytes === 0) return []
   const disk = { ...facts, absent }
   const what = `the disk is ${Math.floor((100 * used) / bytes)} % full, with ${bytesText(bytes - used)} free`
-  const why = 'that is above the high-water mark (storage.highWater), so new values may be refused'
+  const why = `it has passed the high-water mark (storage.highWater), so new values may be refused until it has ${100 * resumeShare} % more free space than the mark requires`
   const refusing = found('disk_high_water', { what, why }, disk)
   if (refusing.length > 0) return refusing
   const reuse = hasRoomInside(disk)
