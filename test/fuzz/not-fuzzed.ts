@@ -18,6 +18,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/vnode/moves/vnode-restore.ts': own,
   'actors/vnode/repair/vnode-repair.ts': own,
   'actors/wire.ts': parts,
+  'model/hash.ts': 'it hashes any bytes without parsing them, and test/model/hash.test.ts gives it random ones',
   'model/sorted-keys.ts': own,
   'ops/backup/excess-siblings.ts': 'reads only a hash that it has computed',
   'ops/local-store.ts': own,
