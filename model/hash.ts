@@ -38,7 +38,7 @@ const prime5 = 0x165667b1 | 0
 const highSeed = 0x51ed270b
 
 /** Holds a copy of a short input. Copying it takes less time than creating a view of it, or than reading it byte by byte. */
-const copy = new Uint8Array(512)
+const copy = new Uint8Array(2 * wasmBytesMin)
 const copyView = new DataView(copy.buffer)
 
 /** @returns a view that is valid until the next call */
